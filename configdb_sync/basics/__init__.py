@@ -1,1 +1,1 @@
-"""YAML as Ruby reads it, settings, masking and shared phrases."""
+"""Shared foundations: Ruby-compatible YAML handling, settings, secret masking and message formatting."""

@@ -1,8 +1,10 @@
-"""Handle each distinct block once. A *block* is the value of a top-level key.
+"""Caches that avoid processing identical blocks repeatedly. A *block* is the value of a top-level key.
 
-Every node's settings list all nodes, so the largest blocks grow with the cloud and are the same on every node. Parsing,
-hashing or comparing them once per node would make a sync quadratic. Parsers therefore return the same object for the
-same text, and results are remembered by block. **Never modify a block that a parser returned**; copy it first.
+Each node's settings contain a list of all nodes, so the largest blocks grow with the cloud and are identical on every
+node. Parsing, hashing or comparing these blocks once per node would make a sync take quadratic time. Parsers therefore
+return the same object for the same text, and computed results are cached per block.
+
+**Never modify a block that a parser returned.** Copy it first.
 """
 
 from __future__ import annotations
@@ -26,14 +28,14 @@ T = TypeVar("T")
 Inputs = TypeVarTuple("Inputs")
 
 _MAX_CACHE_BYTES = 16 << 20
-"""Of JSON text. The documents of a node in a cloud of 1,000 nodes have 2 MB."""
+"""The maximum size of the cached JSON text. In a cloud of 1,000 nodes, one node's documents total 2 MB."""
 
-_BYTES_PER_KEY = 400  # for the Python objects around a cached block's text
-_MAX_REMEMBERED_KEYS = 1000
+_BYTES_PER_KEY = 400  # The overhead of the Python objects that hold a cached block.
+_MAX_CACHED_KEYS = 1000
 _MAX_RESULTS_PER_KEY = 8
 
 MIN_LARGE_CHARS = 16_000
-"""The length from which a text is worth recognizing. The list of nodes reaches it in a cloud of about 30 nodes."""
+"""The minimum length of a string that is worth caching. The node list reaches this length at about 30 nodes."""
 
 _MIN_LARGE_ITEMS = 30
 _MAX_LARGE_RESULTS = 16
@@ -41,13 +43,17 @@ _MAX_EARLIER_BLOCKS = 4
 
 
 class BlockReader(Generic[T]):
-    """Parses series of similar JSON objects, and calls ``convert(key, block)`` only for the blocks that have changed.
+    """A JSON parser that reuses the unchanged blocks of previously parsed objects.
 
-    The latest object of each series is cached, up to ``max_cache_bytes`` of text in total. So are a few large blocks of
-    earlier objects, because nodes with different roles or rules take turns. Results depend only on the text, so they
-    never go stale.
+    Callers group similar objects into a *series*, such as the same data source on different nodes.
+    ``convert(key, block)`` is called only for blocks that are not in the cache for the series.
 
-    Threads must take turns, with a lock. If they did not, each would parse a new large block, and hold a copy of it.
+    The cache holds the latest object of each series, up to ``max_cache_bytes`` of text in total. It also holds a few
+    large blocks from earlier objects, because nodes with different roles or rules are processed alternately. Cached
+    results depend only on the text, so they never become stale.
+
+    Callers must serialize access with a lock. Otherwise, every thread would parse each new large block and hold a
+    separate copy.
     """
 
     def __init__(self, convert: Callable[[str, Json], T], max_cache_bytes: int = _MAX_CACHE_BYTES) -> None:
@@ -66,7 +72,7 @@ class BlockReader(Generic[T]):
         for key, block, block_text in jsonvalues.iter_members(text, versions_by_key):
             converted = block
             if not any(block_text is known_text for _, known_text in versions_by_key.get(key, ())):
-                jsonvalues.check_depth([block])  # The list stands for the nesting level of the object itself.
+                jsonvalues.check_depth([block])  # The list adds one nesting level for the enclosing object.
                 converted = self._convert(key, block)
             blocks.append((key, converted, block_text))
             yield key, converted
@@ -75,7 +81,7 @@ class BlockReader(Generic[T]):
     def _store(
         self, series: Hashable, blocks: list[tuple[str, T, str]], earlier_blocks: list[tuple[str, T, str]]
     ) -> None:
-        """Cache an object's blocks, each as its key, its converted value and its text."""
+        """Cache an object's blocks as ``(key, converted value, text)`` tuples."""
         texts = {key: text for key, _, text in blocks}
         other_large_blocks = [
             (key, converted, text)
@@ -91,15 +97,18 @@ class BlockReader(Generic[T]):
 
 
 class BlockMemo(Generic[T]):
-    """Remembers the last few results that were computed from the blocks of each top-level key. Thread-safe."""
+    """A thread-safe cache of the last few results computed for each top-level key."""
 
     def __init__(self) -> None:
-        self._results: LRUCache[Hashable, list[tuple[tuple[Json, ...], T]]] = LRUCache(_MAX_REMEMBERED_KEYS)
+        self._results: LRUCache[Hashable, list[tuple[tuple[Json, ...], T]]] = LRUCache(_MAX_CACHED_KEYS)
         self._lock = threading.Lock()
 
     def compute(self, key: Hashable, function: Callable[..., T], *inputs: Json) -> T:
-        """Return ``function(*inputs)``, or the result for equal inputs and the same key, which must not be modified."""
-        # The work is CPU-bound, and concurrent threads would all repeat it for the same blocks.
+        """Return ``function(*inputs)``, reusing a cached result if the key and the inputs are equal.
+
+        The result is shared, so the caller must not modify it.
+        """
+        # Hold the lock during the CPU-bound computation, so that other threads do not repeat it for the same blocks.
         with self._lock:
             entries = self._results.setdefault(key, [])
             # Comparing two copies of a large block takes a while, so look for the same objects first.
@@ -125,9 +134,10 @@ def _find_entry(
 
 
 def is_large(value: Json) -> bool:
-    """Return whether a value looks like one that grows with the cloud, without visiting all of it.
+    """Estimate whether a value is large enough to be worth caching, without traversing all of it.
 
-    That is a long text, a long collection such as ``nodes``, or a mapping with one, such as ``network_metadata``.
+    Large values are long strings, long collections such as ``nodes``, and mappings that directly contain a long
+    collection, such as ``network_metadata``. These values typically grow with the number of nodes.
     """
     if isinstance(value, str):
         return len(value) >= MIN_LARGE_CHARS
@@ -139,10 +149,10 @@ def _is_long_collection(value: Json) -> bool:
 
 
 def _is_shallow_copy(first: Json, second: Json) -> bool:
-    """Return whether two values are equal, including the order of keys, and their long collections share items.
+    """Return whether two values are equal, including key order, and share items in their long collections.
 
-    Applying a rule to a block makes such a copy for each node. Independent copies do not count, because comparing them
-    would take about as long as processing them.
+    Applying a rule to a block creates such a shallow copy for each node. For deep copies, the function returns False,
+    because comparing them would take about as long as processing them again.
     """
     if first is second:
         return True
@@ -156,10 +166,12 @@ def _is_shallow_copy(first: Json, second: Json) -> bool:
 
 
 class LargeBlockCache:
-    """The last few results of each function with ``cache_large_blocks``, for the threads of one run. Thread-safe.
+    """A thread-safe cache for functions decorated with ``cache_large_blocks``.
 
-    Mappings and lists are recognized by identity, which is safe only where nobody modifies them. A run never does, but
-    a user of the Python API may, so the cache applies only inside ``activate``.
+    The threads of a sync run share one cache, which holds the last few results of each function.
+
+    Mappings and lists are matched by identity, which is safe only if they are never modified. A sync does not modify
+    them, but a user of the Python API might. The cache is therefore used only inside ``activate``.
     """
 
     def __init__(self) -> None:
@@ -168,7 +180,7 @@ class LargeBlockCache:
 
     @contextmanager
     def activate(self) -> Iterator[None]:
-        """Use this cache in the calling thread for the duration of the block."""
+        """Enable this cache in the calling thread for the duration of the ``with`` statement."""
         token = _ACTIVE_CACHE.set(self)
         try:
             yield
@@ -176,7 +188,7 @@ class LargeBlockCache:
             _ACTIVE_CACHE.reset(token)
 
     def compute(self, function: Callable[..., T], inputs: Sequence[Json]) -> T:
-        """Return ``function(*inputs)``, or its result for the same inputs or for shallow copies of them."""
+        """Return ``function(*inputs)``, reusing a cached result for the same inputs or shallow copies of them."""
         with self._lock:
             entries = self._entries[function]
             index = _find_entry(entries, inputs, _is_shallow_copy)
@@ -189,9 +201,10 @@ _ACTIVE_CACHE: ContextVar[LargeBlockCache | None] = ContextVar("large_block_cach
 
 
 def cache_large_blocks(function: Callable[[*Inputs], T]) -> Callable[[*Inputs], T]:
-    """Decorate a pure function so that a run calls it once for each large block, and not once for each node (U13).
+    """Decorate a pure function so that a sync calls it once per large block instead of once per node (U13).
 
-    The result must not be modified. See ``is_large`` for the arguments that count, and ``LargeBlockCache``.
+    A result is cached only if a ``LargeBlockCache`` is active and at least one argument satisfies ``is_large``. Callers
+    must not modify the result.
     """
 
     @wraps(function)
@@ -206,7 +219,7 @@ def cache_large_blocks(function: Callable[[*Inputs], T]) -> Callable[[*Inputs], 
 
 @cache_large_blocks
 def hash_block(block: Json) -> str:
-    """Return ``jsonvalues.hash_value`` of a block, or of a part of one."""
+    """Hash a block or part of a block with ``jsonvalues.hash_value``, caching the digest if the value is large."""
     return jsonvalues.hash_value(block)
 
 
@@ -217,7 +230,10 @@ def dump_member(key: str, block: Json) -> str:
 
 
 def list_changed_paths(before: Document, after: Document) -> list[tuple[str, ...]]:
-    """Return ``jsonvalues.find_changed_paths`` of two documents, comparing each pair of large blocks only once."""
+    """Return the deepest key paths at which two documents differ.
+
+    Unlike ``jsonvalues.find_changed_paths``, this function caches the comparison of each pair of large blocks.
+    """
     paths: list[tuple[str, ...]] = []
     for key in {**before, **after}:
         old_block, new_block = before.get(key, ABSENT), after.get(key, ABSENT)
@@ -232,7 +248,7 @@ def _compare_blocks(key: str, before: JsonOrAbsent, after: JsonOrAbsent) -> list
 
 
 class SharedDocuments:
-    """Parses and hashes the documents of many nodes, so that they share their equal blocks. Thread-safe."""
+    """A thread-safe parser and hasher that shares identical blocks between the documents of many nodes."""
 
     def __init__(self) -> None:
         self._reader: BlockReader[Json] = BlockReader(lambda _key, block: block)
@@ -240,7 +256,7 @@ class SharedDocuments:
         self._lock = threading.Lock()
 
     def loads(self, series: Hashable, body: bytes) -> Json:
-        """Behave like ``jsonvalues.loads``. Documents of the same ``series`` are expected to be similar."""
+        """Parse JSON like ``jsonvalues.loads``, reusing blocks from earlier documents with the same ``series`` key."""
         text = body.decode("utf-8-sig")
         if not jsonvalues.is_object_text(text):
             return jsonvalues.loads(text)
@@ -248,7 +264,7 @@ class SharedDocuments:
             return dict(self._reader.iter_blocks(series, text))
 
     def hash_document(self, document: Document) -> str:
-        """Return the same as ``jsonvalues.hash_document``."""
+        """Hash a document like ``jsonvalues.hash_document``, reusing cached block digests."""
         return jsonvalues.combine_digests(
             (key, self._digests.compute(key, jsonvalues.hash_value, block)) for key, block in document.items()
         )

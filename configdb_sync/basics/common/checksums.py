@@ -1,6 +1,6 @@
-"""Stored JSON objects that prove that they are complete (R8).
+"""Checksums that detect modified or incomplete JSON objects in storage (R8).
 
-Validation cannot tell an entry that was deleted from one that never existed. A checksum can.
+Schema validation is not sufficient, because it cannot distinguish a deleted entry from an entry that never existed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ def add_checksum(fields: Document) -> dict[str, Json]:
 
 
 def verify_checksum(stored: Json) -> dict[str, Json]:
-    """Reverse ``add_checksum``. Raises ``ValueError`` if the object has no checksum or was changed."""
+    """Verify an object created by ``add_checksum``, and return its fields without the checksum.
+
+    Raises ``ValueError`` if the checksum is missing or does not match.
+    """
     if isinstance(stored, dict):
         fields = {name: value for name, value in stored.items() if name != _CHECKSUM_KEY}
         if stored.get(_CHECKSUM_KEY) == add_checksum(fields)[_CHECKSUM_KEY]:

@@ -15,7 +15,8 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _UUID_VERSION_MASK, _UUID_VERSION_4 = 0xF << 76 | 0b11 << 62, 4 << 76 | 0b10 << 62
 """The version and variant bits of a UUID (RFC 9562, 5.4)."""
 
-# A private generator: seeding the global one would repeat IDs, and two database commits could be confused.
+# Use a private generator. If other code seeded the global generator, IDs would repeat, and one database commit could be
+# mistaken for another.
 _id_random = random.Random()  # noqa: S311  # the IDs are not secret
 os.register_at_fork(after_in_child=_id_random.seed)
 
@@ -27,7 +28,7 @@ class Clock(Protocol):
         """Return the current time as an aware datetime."""
 
     def monotonic(self) -> float:
-        """Return the seconds of a clock that never goes backward."""
+        """Return the time in seconds from a clock that never goes backward."""
 
     def sleep(self, seconds: float) -> None:
         """Block for ``seconds``."""

@@ -27,7 +27,7 @@ RUN_NAMES = frozenset(
         "run-done",
     }
 )
-"""The steps of a run, in order. From ``before-upload`` on, they are reached once per document or node."""
+"""The failpoints in a sync, in order. From ``before-upload`` on, they are reached once per document or node."""
 
 TENANT_NAMES = frozenset(
     {
@@ -41,10 +41,10 @@ TENANT_NAMES = frozenset(
         "outbox-done",
     }
 )
-"""The steps of a tenant change: the registry transaction, then the follow-up work in ConfigDB."""
+"""The failpoints in a tenant change, which updates the tenant registry first and then ConfigDB."""
 
 RULES_NAMES = frozenset({"rules-written", "render-announced", "render-written"})
-"""The steps of changing and rendering rules. The last two are reached once per node and document."""
+"""The failpoints in changing and rendering rules. The ``render-*`` failpoints occur once per node and document."""
 
 ENCRYPTION_NAMES = frozenset({"database-marked", "rows-converted", "database-converted"})
 """The steps of encrypting a database. ``rows-converted`` is reached after each batch of rows."""
@@ -52,13 +52,13 @@ ENCRYPTION_NAMES = frozenset({"database-marked", "rows-converted", "database-con
 RESTORE_NAMES = frozenset(
     {"backup-unpacked", "backup-verified", "database-kept", "secrets-restored", "database-emptied", "database-restored"}
 )
-"""The steps of a restore. Those that name a database can be reached once for each."""
+"""The failpoints in restoring a backup. The ``database-*`` failpoints can be reached once per database."""
 
 EXPORT_NAMES = frozenset({"backup-written", "dump-file-written"})
 """The steps at which a backup or a dump is still in its staging directory."""
 
 DEPLOY_NAMES = frozenset({"transaction-recorded", "transaction-requested", "transaction-started", "transaction-ended"})
-"""The steps of each transaction of a rollout."""
+"""The failpoints in each Nailgun transaction that a rollout starts."""
 
 _ALL_NAMES = RUN_NAMES.union(RESTORE_NAMES, EXPORT_NAMES, TENANT_NAMES, RULES_NAMES, ENCRYPTION_NAMES, DEPLOY_NAMES)
 
@@ -82,7 +82,7 @@ class Failpoint:
         self._lock = threading.Lock()
 
     def hit(self, name: str) -> None:
-        """Count a visit to the step ``name``, and send the signal if it is due."""
+        """Record that the step ``name`` was reached, and send the signal once the configured count is reached."""
         if name != self._name:
             return
         with self._lock:

@@ -1,7 +1,10 @@
-"""The version of every format that the product stores (R8). ``docs/design/storage.md`` lists what each one covers.
+"""Version numbers of the formats that configdb-sync stores (R8).
 
-Raise a format's version whenever its content changes after a release, and keep reading the released ones. Data with a
-higher version is refused: treating it as damaged or empty would let an older release overwrite it.
+``docs/design/storage.md`` describes each format. When you change a released format, increment its version and keep
+support for reading all released versions.
+
+Data with a newer version is rejected. If an older release treated such data as damaged or empty, it could overwrite the
+data.
 """
 
 from __future__ import annotations
@@ -17,8 +20,8 @@ class StoredFormat:
     """A kind of stored data.
 
     Attributes:
-        description: Names the data in errors.
-        version: The version that this release writes, and the highest that it reads.
+        description: The name of the data in error messages.
+        version: The version that this release writes, which is also the highest version that it can read.
         key: The key that holds the version in a document.
     """
 
@@ -27,7 +30,10 @@ class StoredFormat:
     key: str = "version"
 
     def check_version(self, version: Json, description: str | None = None) -> None:
-        """Raise ``NewerFormatError`` if ``version`` is higher than this release's. ``description`` names the data."""
+        """Raise ``NewerFormatError`` if ``version`` is newer than this release supports.
+
+        If ``description`` is given, it replaces the format's description in the error message.
+        """
         if isinstance(version, int) and version > self.version:
             raise NewerFormatError(
                 f"{description or self.description} was written by a newer version of configdb-sync: it has format"
@@ -35,7 +41,7 @@ class StoredFormat:
             )
 
     def check(self, document: Document, description: str | None = None) -> None:
-        """Like ``check_version``, for the version in a document."""
+        """Raise ``NewerFormatError`` if the document's format version is newer than this release supports."""
         self.check_version(document.get(self.key), description)
 
     def read(self, document: Document) -> dict[str, Json]:
@@ -43,20 +49,20 @@ class StoredFormat:
         self.check(document)
         return {key: value for key, value in document.items() if key != self.key}
 
-    def stamp(self, document: Document) -> dict[str, Json]:
-        """Return a document to store, with the current version. One without content stays empty."""
+    def add_version(self, document: Document) -> dict[str, Json]:
+        """Return a copy of the document with the current format version added. An empty document remains empty."""
         content = self.read(document)
         return {self.key: self.version, **content} if content else {}
 
 
 ENVIRONMENT_BOOKKEEPING = StoredFormat("the environment's bookkeeping document in ConfigDB", 1)
-# The other keys are data sources, whose names cannot start with a slash.
+# The other keys in this document are data source names. They cannot start with a slash, so "/version" cannot collide.
 NODE_BOOKKEEPING = StoredFormat("the node's bookkeeping document in ConfigDB", 2, key="/version")
 RULES = StoredFormat("the rules document in ConfigDB", 3)
 LEDGER = StoredFormat("the node's ledger in ConfigDB", 2)
 
 STATE_DIRECTORY = StoredFormat("the state directory", 1)
-SERVICE_FINGERPRINTS = StoredFormat("the file of the services' fingerprints", 1)
+SERVICE_FINGERPRINTS = StoredFormat("the service fingerprint file", 1)
 USAGE_LOG = StoredFormat("the usage log", 1)
 KEY_FILE = StoredFormat("the key file", 1)
 CIPHERTEXT = StoredFormat("the encrypted data", 1)

@@ -1,7 +1,7 @@
-"""Make the commands that a message suggests work as they are printed, also with several environments.
+"""Add ``--env`` to the commands that messages suggest, so that they work on a master with several environments.
 
-A hint is written without ``--env``. Whatever shows it knows the environment, and passes it through ``add_environment``:
-the command line, a report, a finding, a notification or a page.
+Hints are written without ``--env``. The code that displays a hint (on the command line, or in a report, finding,
+notification or web page) passes the hint and the environment ID to ``add_environment``.
 """
 
 from __future__ import annotations
@@ -17,12 +17,19 @@ _COMMAND_FOR_ONE_ENVIRONMENT = re.compile(
     r"(plan|sync|deploy|watch|doctor|lookup|find|diff|override|history|node|config"
     r"|admin (dump|hiera-backend|finish-nodes))\b"
 )
-"""The other commands have no ``--env``, or are suggested for what they say about all environments."""
+"""Matches the commands to which ``--env`` is added.
+
+Other commands either do not accept ``--env``, or are suggested because they report on all environments.
+"""
 _MESSAGE_FIELDS = frozenset({"message", "hint", "notes", "warnings", "errors", "left_out", "unevaluated", "way_back"})
 
 
 def add_environment(text: str, environment_id: int | None) -> str:
-    """Add ``--env`` to each backticked command in a text that takes it and lacks it. None leaves the text as it is."""
+    """Add ``--env`` to the commands that appear in backticks in a message.
+
+    Commands that already specify ``--env`` or do not accept it are left unchanged. If ``environment_id`` is None, the
+    whole message is returned unchanged.
+    """
 
     def complete(match: re.Match[str]) -> str:
         arguments = match["arguments"]
@@ -34,7 +41,7 @@ def add_environment(text: str, environment_id: int | None) -> str:
 
 
 def add_environment_to_fields(output: Any, environment_id: int | None, *, is_message: bool = False) -> Any:
-    """Apply ``add_environment`` to the messages in JSON output. A ``value`` is the user's data, and stays as it is."""
+    """Apply ``add_environment`` to the messages in JSON output, skipping the user data in ``value`` fields."""
     if isinstance(output, dict):
         return {
             name: member
@@ -50,8 +57,8 @@ def add_environment_to_fields(output: Any, environment_id: int | None, *, is_mes
 def shorten_message(text: str, max_length: int = MAX_MESSAGE_LENGTH) -> str:
     """Return a message as one printable line of at most ``max_length`` characters.
 
-    A message starts with its location and ends with its advice, so the middle is left out. A command is kept or left
-    out as a whole, because a part of it could do something else.
+    A long message is shortened in the middle, because it starts with the location of the problem and ends with advice.
+    A suggested command is either kept or removed entirely, because a truncated command could have a different effect.
     """
     line = sanitize_line(text)
     if len(line) <= max_length:

@@ -12,8 +12,9 @@ _get_first_equal = lru_cache(maxsize=4096, typed=True)(lambda value: value)
 
 
 def intern_value(value: T) -> T:
-    """Return an equal object that was interned recently, or else this one. Thread-safe.
+    """Return a recently interned object that equals ``value``, or ``value`` itself if there is no such object.
 
-    Most nodes have the same overrides, so what is kept for each key of each node mostly repeats.
+    This saves memory: most nodes have the same overrides, so most per-node, per-key data consists of duplicates. The
+    function is thread-safe.
     """
     return cast("T", _get_first_equal(value))

@@ -1,8 +1,10 @@
 """Strict parsing, comparison and hashing of JSON values.
 
-A *document* is a JSON object: the content of one data source at one level. Its digest is computed from the digests of
-its top-level keys, so a reader that caches those needs only one more SHA-256 per document. Key order is ignored, but
-types are not: ``1``, ``1.0``, ``true`` and ``"1"`` all differ.
+A *document* is a JSON object that holds the content of one data source at one level. Its digest is computed from the
+digests of its top-level values. A caller that caches the value digests therefore computes only one more SHA-256 hash
+per document.
+
+Comparisons and digests ignore key order but distinguish types: ``1``, ``1.0``, ``true`` and ``"1"`` all differ.
 """
 
 from __future__ import annotations
@@ -65,7 +67,7 @@ def _parse_finite_float(text: str) -> float:
 
 
 class DuplicateJsonKeyError(ValueError):
-    """An object has ``key`` twice (R7). The message omits the key, because the text may be a secret."""
+    """Raised when a JSON object contains a duplicate key (R7). The message omits the key, which may be a secret."""
 
     def __init__(self, key: str) -> None:
         super().__init__("an object has a duplicate key")
@@ -107,9 +109,14 @@ def iter_members(
 ) -> Iterator[tuple[str, Json, str]]:
     """Yield ``(key, value, source text of the value)`` for each top-level member of a JSON object.
 
-    ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member has one of these texts, that pair is
-    reused. Raises ``ValueError`` like ``loads``, but the caller must check ``is_object_text`` and the depth of new
-    values.
+    The caller must check ``is_object_text`` first, and must call ``check_depth`` on newly parsed values.
+
+    Args:
+        cache: Previously parsed ``(value, source text)`` pairs, by key. If a member's source text matches a cached
+            pair, the pair is reused instead of parsing the text again.
+
+    Raises:
+        ValueError: The JSON is invalid, as described in ``loads``.
     """
     position = _skip_whitespace(text, _skip_whitespace(text, 0) + 1)
     has_more = text[position : position + 1] != "}"
@@ -139,7 +146,7 @@ def iter_members(
 
 
 def _read_value(text: str, start: int, known_values: Iterable[tuple[Json, str]]) -> tuple[Json, str]:
-    """Return the member's value that begins at ``start``, and its text. It is parsed only if it is not known."""
+    """Return the value that begins at ``start`` and its source text, reusing a match from ``known_values``."""
     for value, value_text in known_values:
         if text.startswith(value_text, start) and _is_member_end(text, start + len(value_text)):
             return value, value_text
@@ -196,10 +203,11 @@ def join_members(member_texts: Iterable[str]) -> str:
 
 
 def compress_json(value: Document, *, chunk_depth: int = 0) -> bytes:
-    """Return an object as zlib-compressed JSON, the format in which the state database stores it.
+    """Serialize an object as zlib-compressed JSON, the storage format of the state database.
 
-    With ``chunk_depth``, the values that many levels down are serialized one at a time. That is slower, but the whole
-    text, which can take far more memory than objects that share their parts, never exists.
+    If ``chunk_depth`` is set, the values at that nesting depth are serialized and compressed one at a time. This is
+    slower, but avoids holding the whole JSON text in memory. When objects share data, their text can be much larger
+    than the objects themselves.
     """
     compressor = zlib.compressobj()
     compressed = [compressor.compress(chunk.encode("ascii")) for chunk in _iter_chunks(value, chunk_depth)]
@@ -207,7 +215,7 @@ def compress_json(value: Document, *, chunk_depth: int = 0) -> bytes:
 
 
 def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
-    """Yield a value's JSON text in pieces. Mappings are split down to ``depth`` levels, and lists into their items."""
+    """Yield a value's JSON text in chunks, splitting nested mappings up to ``depth`` and lists item by item."""
     if isinstance(value, msgspec.Struct):
         value = msgspec.structs.asdict(value) if depth else msgspec.to_builtins(value)
     if not depth or not value or not isinstance(value, (dict, list)):
@@ -241,7 +249,7 @@ def decompress(body: bytes) -> bytes:
 
 
 def decompress_json(body: bytes) -> dict[str, Json]:
-    """Reverse ``compress_json``, keeping the key order. Raises ``DamagedValueError``."""
+    """Decode the output of ``compress_json``, preserving key order. Raises ``DamagedValueError``."""
     document: dict[str, Json] = json.loads(decompress(body))
     return document
 

@@ -1,8 +1,9 @@
 """Masking of secrets in a cloud's settings (U3, U20, YAML-20).
 
-A secret is displayed as a short HMAC under a key from the state directory. Equal secrets look equal, but cannot be
-guessed without that key. ``secret_patterns`` recognizes secrets, and ``core.overrides.secrets`` builds the masker for
-an environment.
+A secret is displayed as a placeholder that contains a short HMAC, computed with a key from the state directory. Equal
+secrets have equal placeholders, but a secret cannot be guessed from its placeholder without the key.
+
+``secret_patterns`` detects secrets, and ``core.overrides.secrets`` builds the masker for an environment.
 """
 
 from __future__ import annotations
@@ -30,14 +31,14 @@ from configdb_sync.basics.common.secret_patterns import (
 
 _PLACEHOLDER = re.compile(r"<masked [0-9a-f]+>")
 MIN_COPY_LENGTH = 6
-"""Shorter secrets would match inside unrelated strings by chance."""
+"""The minimum length of a secret that is searched for inside other strings. Shorter secrets would match by chance."""
 _MAX_COMPARED_LENGTH = 64
-"""A text that contains this much of the start of a secret counts as containing the secret."""
+"""The number of leading characters of a secret that are compared when searching a string for the secret."""
 _MAX_SCANNED_SECRETS = 64
-"""Up to this many secrets, one native search for each is faster than a lookup in the index at every character."""
+"""The maximum number of secrets for which plain substring searches are faster than using the prefix index."""
 
 Path = tuple[str, ...]
-"""The keys, and list indexes as strings, that lead from the top of a document to a value."""
+"""The sequence of keys from the root of a document to a value. List indexes are represented as strings."""
 
 
 def is_secret_path(path: Sequence[str]) -> bool:
@@ -46,7 +47,7 @@ def is_secret_path(path: Sequence[str]) -> bool:
 
 
 def _ends_with_secret_name(path: Sequence[str]) -> bool:
-    """Return whether the last key of a path has a secret-like name. A service's option is judged by its own name."""
+    """Return whether the last key of a path has a secret-like name. For a service option, check the option name."""
     match path:
         case [root, _resource_type, title] if root == CONFIGURATION_KEY and "/" in title:
             return is_secret_option(title)
@@ -63,10 +64,10 @@ def contains_mask(value: Json) -> bool:
 
 
 def erase_digests(value: Json) -> Json:
-    """Return a masked value in which the placeholders no longer depend on the secrets (T17).
+    """Replace the placeholders in a masked value with placeholders that do not depend on the secrets (T17).
 
-    Otherwise, a reader who knows one password could tell where else it is used. Masked keys are numbered by their
-    position, because the keys of a mapping must differ.
+    This prevents a user who knows one password from seeing where else it is used. Masked mapping keys are numbered by
+    position, because they must remain unique.
     """
     if isinstance(value, dict):
         return {
@@ -79,7 +80,12 @@ def erase_digests(value: Json) -> Json:
 
 
 class _ScannedBlock(NamedTuple):
-    """The paths of the labeled secrets, and the distinctive secrets, in the value of a top-level key."""
+    """The secrets found in the value of a top-level key.
+
+    Attributes:
+        paths: The paths of values that an adjacent field or list item labels as secret.
+        values: The secret strings that are distinctive enough to be masked wherever they occur.
+    """
 
     paths: set[Path]
     values: set[str]
@@ -91,10 +97,10 @@ class Masker:
 
     Attributes:
         secret_keys: Paths that are secret regardless of their names, such as the keys of sensitive rules.
-        secret_fields: Like ``secret_keys``, but of one or two segments that may occur at any depth. Fuel repeats the
-            attributes of a node in several lists of nodes.
+        secret_fields: Path suffixes of one or two segments that are secret at any depth. They are needed because Fuel
+            repeats a node's attributes in several node lists.
         secret_values: Strings that are secret wherever they occur.
-        show_secrets: Mask nothing.
+        show_secrets: Whether to disable masking.
     """
 
     key: bytes = field(repr=False)
@@ -117,9 +123,10 @@ class Masker:
         )
 
     def with_secrets_in(self, documents: Iterable[Document]) -> Masker:
-        """Return a masker that recognizes the secrets of these documents out of context too.
+        """Return a masker that also masks the secrets found in ``documents`` when they appear out of context.
 
-        That covers copies under other keys, and single leaves that only their neighbors label as secret.
+        The new masker detects copies of these secrets under other keys. It also masks a value that is displayed without
+        the adjacent field that labels it as secret.
         """
         if self.show_secrets:
             return self
@@ -139,15 +146,16 @@ class Masker:
         return replace(self, secret_keys=self.secret_keys | paths, secret_values=self.secret_values | values)
 
     def with_keys_of_copies(self, value: Json, path: Path = ()) -> Masker:
-        """Return a masker for which the keys that hold a copy of a secret in the ``value`` at ``path`` are secret.
+        """Return a masker that also masks every key in ``value`` that currently holds a copy of a known secret.
 
-        In other versions and on other nodes, those keys hold copies of passwords that this masker may not know.
+        On other nodes and in other versions of the document, the same keys may hold passwords that are unknown to this
+        masker. ``path`` is the location of ``value`` in its document.
         """
         paths = [copy_path for copy_path in self._iter_paths_of_copies(path, value) if not self.is_secret(copy_path)]
         return self.with_secrets(keys=paths) if paths else self
 
     def is_secret(self, path: Sequence[str]) -> bool:
-        """Return whether everything at and below a key is secret."""
+        """Return whether the entire value at ``path``, including all nested values, is secret."""
         return not self.show_secrets and any(
             self._starts_secret(tuple(path[:length])) for length in range(len(path) + 1)
         )
@@ -158,9 +166,10 @@ class Masker:
         return f"<masked {digest[:8]}>"
 
     def mask(self, path: Sequence[str], value: Json) -> Json:
-        """Return the ``value`` at ``path`` with a placeholder for each leaf and mapping key that contains a secret.
+        """Return ``value`` with a placeholder in place of each scalar or mapping key that contains a secret.
 
-        Null, booleans, empty strings and ``ABSENT`` reveal nothing, so they are not masked.
+        ``path`` is the location of ``value`` in its document. Null, booleans, empty strings and ``ABSENT`` reveal
+        nothing, so they are not masked.
         """
         return value if self.show_secrets else self._mask_leaves(tuple(path), value, secret=self.is_secret(path))
 
@@ -192,7 +201,10 @@ class Masker:
         )
 
     def _mask_leaves(self, path: Path, value: Json, *, secret: bool) -> Json:
-        """Mask the secret leaves of the ``value`` at ``path``. If ``secret`` is true, all its leaves are secret."""
+        """Mask the secret scalars in ``value``, which is located at ``path``.
+
+        If ``secret`` is true, mask all scalars.
+        """
         if isinstance(value, dict | list):
             labeled_keys, masked_children = find_labeled_secrets(value), {}
             for key, child in _iter_children(value):
@@ -209,7 +221,8 @@ class Masker:
         return self.format_placeholder(value) if is_secret else value
 
     def _mask_key(self, key: str, *, is_below_secret: bool) -> str:
-        # Below a secret name, a key is either the name of a field or, as in `tokens: {TOKEN: user}`, the secret.
+        # A key nested under a secret name may be an ordinary field name or the secret itself, as in
+        # `tokens: {TOKEN: user}`.
         is_secret = (is_below_secret and is_generated_word(key)) or self._contains_secret(key)
         return self.format_placeholder(key) if key and is_secret and not _PLACEHOLDER.fullmatch(key) else key
 
@@ -217,7 +230,7 @@ class Masker:
         return self.contains_secret_value(text) or next(iter_secrets_in_text(text), None) is not None
 
     def contains_secret_value(self, text: str) -> bool:
-        """Return whether a text is or contains one of ``secret_values``."""
+        """Return whether a string equals or contains any of the ``secret_values``."""
         if text in self.secret_values:
             return True
         lengths_by_prefix, compared_parts = self._secret_index
@@ -231,9 +244,10 @@ class Masker:
 
     @functools.cached_property
     def _secret_index(self) -> tuple[dict[str, set[int]], set[str]]:
-        """The lengths of the embeddable secrets by their first characters, and the parts of them that are compared.
+        """An index for finding secrets inside a string, in time that does not depend on the number of secrets.
 
-        With these, the time to search a text does not grow with the number of secrets.
+        The first item maps each secret's prefix to the lengths of the secrets with that prefix. The second item is the
+        set of secrets, truncated to ``_MAX_COMPARED_LENGTH``.
         """
         parts = {secret[:_MAX_COMPARED_LENGTH] for secret in self.secret_values if len(secret) >= MIN_COPY_LENGTH}
         lengths_by_prefix = defaultdict(set)
@@ -261,7 +275,8 @@ class Masker:
         elif isinstance(value, dict | list):
             labeled_keys = find_labeled_secrets(value)
             result.paths.update((*path, key) for key in labeled_keys)
-            # The user and host in `credentials: {user, host, password}` are masked there, but are no secret elsewhere.
+            # In `credentials: {user, host, password}`, all three values are masked, but copies of the user and host
+            # elsewhere are not secret.
             is_secret_list = secret and isinstance(value, list)
             for key, child in _iter_children(value):
                 is_secret = is_secret_list or key in labeled_keys or self._starts_secret((*path, key))

@@ -13,25 +13,32 @@ MAX_NAME_LENGTH = 128
 """The longest name or level value that ConfigDB stores. This is the width of tuning-box's columns."""
 
 MAX_TENANT_ID_LENGTH = 255
-"""Counted in code points."""
+"""The maximum length of a tenant ID, in Unicode code points."""
 
 CONFIGURATION_KEY = "configuration"
-"""The key with the options of services: ``configuration.<resource type>.<title>.<parameter>``."""
+"""The Hiera key that holds service options, as ``configuration.<resource type>.<title>.<parameter>``."""
 
 BOOKKEEPING_DATA_SOURCE = "bookkeeping"
-"""The data source for rules, ledgers, the node index and the records' digests (U18). It has no file and no tenant."""
+"""The reserved data source in which configdb-sync stores its internal documents (U18).
+
+It holds the rules, each node's list of rendered blocks (its *ledger*), the node index and the sync record digests. It
+does not correspond to a file or belong to a tenant.
+"""
 
 NAILGUN_CONFIGDB_PATH = "/api/v1/config"
-"""Where Nailgun serves tuning-box."""
+"""The URL path at which Nailgun serves the tuning-box API."""
 
 RENDERED_HEADER = "X-Configdb-Rendered"
-"""With the value ``include``, a request to the embedded server covers a node's rendered blocks too."""
+"""A request header for the embedded server. If set to ``include``, blocks rendered from rules are included."""
 
 PURGE_COMMENT = "rules of a purged tenant erased"
 """A write to ``BOOKKEEPING_DATA_SOURCE`` with this comment makes the embedded server delete earlier versions (T5)."""
 
 HIERARCHY_KEY = "/hierarchy"
-"""The key under which a node's bookkeeping stores its hierarchy (U24). It cannot collide with a data source's name."""
+"""The key that holds the Hiera hierarchy in a node's bookkeeping document (U24).
+
+The leading slash prevents a collision with a data source name.
+"""
 
 LevelPath = tuple[tuple[str, str], ...]
 """``(level, value)`` pairs, outermost first, such as ``(("nodes", "46"),)``. The root is ``()``."""
@@ -43,17 +50,17 @@ _DIGITS = re.compile(r"([0-9]+)")
 
 
 class Note(str):
-    """A line of output that is neither a result nor an error. ``--quiet`` omits it."""
+    """An informational line of output, as opposed to a result or an error. ``--quiet`` suppresses it."""
 
     __slots__ = ()
 
 
 def find_similar_names(name: str, candidates: Iterable[str], min_similarity: float = 0.6) -> dict[str, float]:
-    """Return the candidates that ``name`` may be a misspelling of, the closest first, with a similarity up to 1."""
+    """Return likely corrections for a misspelled name, best match first, each with a similarity from 0 to 1."""
     names = list(dict.fromkeys(candidates))
     matches = difflib.get_close_matches(name, names, _MAX_SUGGESTIONS, min_similarity)
     similarities = {match: difflib.SequenceMatcher(None, match, name).ratio() for match in matches}
-    # difflib compares runs of letters, of which a short word has none left after a swap or a change of case.
+    # difflib looks for common substrings, so it misses short words with swapped letters or a different case.
     letters = sorted(name.casefold())
     for candidate in names:
         if len(candidate) == len(name) and sorted(candidate.casefold()) == letters:
@@ -88,14 +95,17 @@ def format_component_name(tenant_id: str, environment_id: int) -> str:
 
 
 def format_bookkeeping_component_name(environment_id: int) -> str:
-    """Return the name of the bookkeeping's component. The leading slash sets it apart from tenants' components."""
+    """Return the name of the ConfigDB component that holds the ``bookkeeping`` data source.
+
+    The leading slash distinguishes it from tenant components.
+    """
     return f"/configdb-sync/{environment_id}"
 
 
 def format_extra_component_name(data_source: str, environment_id: int) -> str:
-    """Return the name of the component for one data source that the server cannot add to an environment (F8).
+    """Return the name of a separate component for a data source that the server cannot add to an environment (F8).
 
-    It has a digest in place of the data source's name, which may be as long as a component's whole name.
+    The name contains a digest of the data source name, because the full name could exceed the length limit.
     """
     digest = hashlib.sha256(data_source.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"/configdb-sync/extra-{digest}/{environment_id}"
@@ -107,7 +117,7 @@ def format_level_path(levels: Iterable[tuple[str, str]]) -> str:
 
 
 def parse_level_path(path: str) -> LevelPath:
-    """Reverse ``format_level_path``. Level names and values never contain a slash."""
+    """Parse a path such as ``/nodes/n1/`` into ``(level, value)`` pairs. Names and values never contain a slash."""
     segments = path.strip("/").split("/") if path != "/" else []
     return tuple(zip(segments[::2], segments[1::2], strict=True))
 

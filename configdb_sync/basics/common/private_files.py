@@ -24,10 +24,15 @@ def has_trusted_owner(file_stat: os.stat_result) -> bool:
 
 @contextlib.contextmanager
 def open_private_file(path: Path, description: str, *, hint: str) -> Iterator[IO[bytes]]:
-    """Open a private file of this user or root for reading. ``description`` names the file in errors.
+    """Open a file for reading, after checking that it is private and belongs to the current user or root.
 
-    Raises ``SettingsError`` if other users can access the file, or if it or the link to it belongs to another user.
-    ``hint`` is used if the file cannot be read.
+    Args:
+        description: The name of the file in error messages.
+        hint: The advice to show if the file cannot be read.
+
+    Raises:
+        SettingsError: The file is unreadable or accessible to other users, or the file or its symlink belongs to
+            another user.
     """
     with contextlib.ExitStack() as stack:
         try:
@@ -64,9 +69,9 @@ def read_text_file(
     """Read a UTF-8 file that the user specified. Raises ``SettingsError``.
 
     Args:
-        description: Names the file in errors.
+        description: The name of the file in error messages.
         private: Apply the checks of ``open_private_file``.
-        stream: Read this instead of opening ``path``.
+        stream: A stream to read instead of opening ``path``.
     """
     try:
         with contextlib.ExitStack() as stack:
@@ -166,7 +171,8 @@ def find_path_risk(path: Path) -> str | None:
 def _is_writable_by_others(directory_stat: os.stat_result) -> bool:
     """Return whether another user can rename entries in a directory. The sticky bit prevents this."""
     if not has_trusted_owner(directory_stat):
-        # The owner always can. An ordinary user has to accept that, but root does not.
+        # The directory's owner can always rename entries. An ordinary user has to accept this risk, so it is reported
+        # only when running as root.
         return os.geteuid() == 0
     is_group_writable = directory_stat.st_mode & stat.S_IWGRP and directory_stat.st_gid not in {0, os.getegid()}
     return bool(

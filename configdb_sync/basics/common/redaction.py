@@ -1,6 +1,7 @@
-"""Keeps the input of libraries out of error messages and tracebacks, because it may be a secret (U3).
+"""Remove quoted input from library error messages and tracebacks, because it may contain secrets (U3).
 
-``masking`` hides the secrets in valid data. Invalid data has no structure that says which part is secret.
+The ``masking`` module relies on the structure of valid data to find secrets. That is impossible for invalid data, so
+this module removes the input entirely.
 """
 
 from __future__ import annotations
@@ -28,14 +29,20 @@ _DATABASE_DRIVERS = frozenset({"sqlite3", "psycopg"})
 
 
 def is_misspelling(name: object, valid_names: Iterable[str]) -> bool:
-    """Return whether an unknown key may be shown. Any other may be part of a value, as in ``{password: ab,cd}``."""
+    """Return whether an unknown key resembles a valid name, and is therefore safe to show in an error message.
+
+    Other unknown keys may be fragments of a secret. For example, YAML parses ``cd`` in ``{password: ab,cd}`` as a key.
+    """
     if not isinstance(name, str) or not _WORDS.fullmatch(name):
         return False
     return bool(difflib.get_close_matches(name, list(valid_names), cutoff=_MIN_SIMILARITY))
 
 
 def describe_validation_error(error: Exception, field_names: Iterable[str] = ()) -> str:
-    """Return the message of a ``msgspec.ValidationError`` without its input, except a misspelled field name."""
+    """Return the message of a ``msgspec.ValidationError`` with the quoted input removed.
+
+    The input is kept only if it is a misspelling of one of the ``field_names``.
+    """
     text = str(error)
     match = _QUOTING_VALIDATION_ERROR.fullmatch(text)
     if match is not None and not is_misspelling(match["input"].strip("`"), field_names):
@@ -45,12 +52,12 @@ def describe_validation_error(error: Exception, field_names: Iterable[str] = ())
 
 
 def redact_ruby_strings(message: str) -> str:
-    """Return an error message of a Ruby program on a node without the strings and the JSON text that it quotes."""
+    """Remove quoted strings and JSON text from a Ruby error message that was received from a node."""
     return _RUBY_STRING.sub('"..."', message)
 
 
 def format_traceback(error: BaseException) -> str:
-    """Format an exception and its causes like Python does, but with only the messages that quote no input."""
+    """Format an exception and its causes as Python does, but omit exception messages that may quote input."""
     chain: list[BaseException] = []
     cause: BaseException | None = error
     while cause is not None and not any(cause is seen for seen in chain):
@@ -64,7 +71,7 @@ def format_traceback(error: BaseException) -> str:
 
 
 def describe_exception(error: BaseException) -> str:
-    """Return the type of an exception, with its message if exceptions of that type quote no input."""
+    """Return the exception's type name, followed by its message if that type of exception never quotes input."""
     name = type(error).__name__
     if isinstance(error, ConfigDBSyncError | ImportError) or (isinstance(error, OSError) and error.errno):
         return f"{name}: {error}"

@@ -1,6 +1,6 @@
-"""Recognition of secrets by their names, their text and their neighbors (U20, YAML-20).
+"""Detect secrets by key name, by content, or by an adjacent field that labels them (U20, YAML-20).
 
-Settings are untrusted input, so every pattern here takes time proportional to the length of the text.
+Settings are untrusted input, so every pattern in this module must run in linear time.
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ _SECRET_NAME = re.compile(
     r"|snmp[_\W]?community|community[_\W]?(?:string|name)|(?<!bgp_)communit(?:y|ies)(?:$|_?r[ow]$|_?\d)"
     # As in Galera's `wsrep_sst_auth`, which holds `user:password`.
     r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$"
-    # This is half of the login that controls every node of every environment.
+    # The MCollective user name is part of the credentials that control every node in every environment.
     r"|^mco_user$"
-    # Swift's salts have several names, and the address of a webhook is all that it takes to use it.
+    # Swift's hash salts have several names. Webhook URLs are secret because anyone who knows the URL can use the
+    # webhook.
     r"|hash[_\W]?(?:path[_\W]?)?(?:pre|suf)fix$|pepper$|hook[_\W]?ur[il]s?$",
     re.IGNORECASE,
 )
@@ -53,7 +54,7 @@ _NAME = re.compile(r"[\w./:-]{1,100}")
 _LONG_OPTION = re.compile(r"--[\w-]{1,100}")
 
 _MAY_CONTAIN_SECRET = re.compile(r"[:=>$\s]|eyJ")
-"""Every secret in a text needs one of these. Most settings are single words, which this rules out quickly."""
+"""A fast pre-check that matches every string with an embedded secret, and rules out most single-word settings."""
 _ASSIGNMENT = re.compile(
     r"""
     (?<![\w.-]) (?:
@@ -68,7 +69,7 @@ _ASSIGNMENT = re.compile(
     re.VERBOSE,
 )
 _NON_VALUES = frozenset({"", "true", "false", "yes", "no", "none", "null", "nil", "undef"})
-_URL_LOGIN = re.compile(
+_URL_CREDENTIALS = re.compile(
     # People leave `/`, `@`, `#`, `?` and spaces in passwords unescaped, so the password ends at the last `@`.
     r"(?P<http>https?)?://(?P<user>[^\s/:\[?#]{0,200}+):(?P<password>(?:(?!://).){1,500})@",
     re.IGNORECASE,
@@ -99,20 +100,21 @@ _GENERATED_WORD = re.compile(r"(?=[^.\s]{8,200}$)(?:.*?\d[A-Za-z]++\d|(?=.*[A-Z]
 _COMMON_VALUE = re.compile(
     r"[a-z_-]{0,10}|mcollective|.{0,5}|[\d.:]{0,15}|/[\w.-]++/[\w./-]++|\w++://.*+|%\{.*+", re.DOTALL
 )
-"""Words such as ``admin`` and ``ceilometer``, numbers, addresses, paths, URLs and Hiera expressions."""
+"""Matches common values: words such as ``admin``, numbers, addresses, paths, URLs and Hiera expressions."""
 
 
 @functools.lru_cache(maxsize=4096)  # the patterns are slow, and all nodes have the same few hundred names
 def is_secret_name(name: str) -> bool:
-    """Return whether everything below a key of this name is secret."""
+    """Return whether a key name indicates that the key's value, including all nested values, is secret."""
     snake_case_name = _CAMEL_CASE_BOUNDARY.sub("_", name)  # apiKey is api_key
     return _SECRET_NAME.search(snake_case_name) is not None and _METADATA_SUFFIX.search(snake_case_name) is None
 
 
 def is_secret_option(title: str) -> bool:
-    """Return whether a service's option, written ``SECTION/name``, is secret.
+    """Return whether a service option, given as ``SECTION/name``, is secret.
 
-    The section does not count: ``keystone_authtoken/auth_uri`` is no token.
+    A secret-like section name does not make an option secret. For example, ``keystone_authtoken/auth_uri`` is not
+    secret.
     """
     _, _, name = title.rpartition("/")
     return _SECRET_OPTION.search(title) is not None or (is_secret_name(name) and not _DESCRIPTIVE_OPTION.search(title))
@@ -129,17 +131,19 @@ def may_be_secret(key: str) -> bool:
 
 
 def is_distinctive(secret: str) -> bool:
-    """Return whether another occurrence of a secret must be a copy of it.
+    """Return whether a secret is unusual enough that any other occurrence of the string must be a copy.
 
-    The password ``admin`` is not distinctive. Masking the user ``admin`` as well would even give it away.
+    For example, the password ``admin`` is not distinctive. Masking the user name ``admin`` with the same placeholder
+    would reveal the password.
     """
     return _COMMON_VALUE.fullmatch(secret) is None
 
 
 def find_labeled_secrets(container: dict[str, Json] | list[Json]) -> set[str]:
-    """Return the keys, or indexes as strings, of the items that a neighboring item labels as secret.
+    """Return the keys of the items that an adjacent item labels as secret.
 
-    Examples are ``x`` in ``{name: db_password, value: x}``, ``{secret: true, value: x}`` and ``[--password, x]``.
+    For example, ``x`` is labeled as secret in ``{name: db_password, value: x}``, ``{secret: true, value: x}`` and
+    ``[--password, x]``. List indexes are returned as strings.
     """
     if isinstance(container, list):
         return {str(index + 1) for index, item in enumerate(container) if _is_secret_label(item, _LONG_OPTION)}
@@ -152,7 +156,7 @@ def find_labeled_secrets(container: dict[str, Json] | list[Json]) -> set[str]:
 
 
 def is_secret_flag(key: str, value: Json) -> bool:
-    """Return whether an item is ``secret: true``, with which Puppet hides the value of a service's option."""
+    """Return whether a mapping item is ``secret: true``, the flag that makes Puppet hide a service option's value."""
     return key == "secret" and (value is True or value == "true")
 
 
@@ -161,9 +165,10 @@ def _is_secret_label(item: Json, syntax: re.Pattern[str]) -> bool:
 
 
 def iter_secrets_in_text(text: str) -> Iterator[str]:
-    """Yield the secrets in a URL, a command line, or a text in a format such as JSON, YAML, INI or XML.
+    """Yield the secrets embedded in a string, such as a URL, a command line, or JSON, YAML, INI or XML text.
 
-    The text is not parsed, so a result may be only the start of a secret, or empty.
+    The string is searched with patterns instead of being parsed, so a result may be only the beginning of a secret. An
+    empty result means that a secret was detected but not extracted.
     """
     if _MAY_CONTAIN_SECRET.search(text) is None:
         return
@@ -185,10 +190,10 @@ def iter_secrets_in_text(text: str) -> Iterator[str]:
 
 
 def _iter_url_tokens(text: str) -> Iterator[str]:
-    """Yield the tokens in the paths and queries of URLs.
+    """Yield the tokens in the paths and query strings of URLs.
 
-    Project IDs, commits and the names of snapshots look much the same. So a token in one case counts only in a URL that
-    looks like a webhook's.
+    Project IDs, commit hashes and snapshot names resemble tokens. An all-lowercase or all-uppercase word is therefore
+    treated as a token only if the URL looks like a webhook.
     """
     for url in _WEB_URL.finditer(text):
         is_webhook = _WEBHOOK.search(url[0]) is not None
@@ -200,8 +205,8 @@ def _iter_url_tokens(text: str) -> Iterator[str]:
 
 
 def _iter_url_secrets(text: str) -> Iterator[str]:
-    for match in _URL_LOGIN.finditer(text):
-        # In `http://host:80/a@b`, what looks like a login is a host, a port and a path.
+    for match in _URL_CREDENTIALS.finditer(text):
+        # In `http://host:80/a@b`, the text before the `@` looks like credentials, but is a host, a port and a path.
         is_host = match["http"] or "." in match["user"]
         if not (is_host and _PORT.match(match["password"])):
             yield match["password"]

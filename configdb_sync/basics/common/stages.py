@@ -1,4 +1,4 @@
-"""The stages: the tasks with which the plugin takes part in each of Fuel's deployments."""
+"""The stages, which are the three tasks that the plugin adds to every Fuel deployment."""
 
 from __future__ import annotations
 
@@ -21,4 +21,4 @@ STAGE_TASKS = {
 """The ID of each stage's task in Fuel."""
 
 LATE_TASK_ADVICE = f"make that task precede {STAGE_TASKS[Stage.MAIN]}"
-"""What to do about a task that writes a Hiera file after the overrides are in place."""
+"""The hint that is shown when a Fuel task writes a Hiera file after the overrides have been applied."""

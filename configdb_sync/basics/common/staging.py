@@ -1,7 +1,8 @@
-"""Private directories for the unfinished work of a backup, restore or dump, which may be plaintext (U30).
+"""Private staging directories for backups, restores and dumps that are in progress (U30).
 
-A killed process cannot remove its directory. So the process holds a lock on it, and the state directory contains it or
-a link to it. A later command can then find the directory, and tell that it is abandoned.
+A staging directory may contain unencrypted data, so it must be cleaned up even if its process is killed. Each staging
+directory is therefore created in the state directory or linked from there, and its process holds a lock on it. If a
+later command finds an unlocked staging directory, it treats the directory as abandoned.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ _PREFIX = ".configdb-sync-"
 def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -> Iterator[Path]:
     """Yield a new directory in ``parent`` with mode 0700, and remove it afterward.
 
-    Directories that were abandoned by the same kind of work are removed first. Raises ``OSError`` or ``StateError``.
+    Abandoned staging directories with the same ``purpose`` are removed first. Raises ``OSError`` or ``StateError``.
     """
     remove_abandoned_directories(state_path, purpose)
     with contextlib.ExitStack() as stack:
         while True:
             path = Path(tempfile.mkdtemp(prefix=f"{_PREFIX}{purpose}-", dir=parent.absolute()))
-            # Until the directory is locked, another process may take it for abandoned.
+            # Until the directory is locked, another process may treat it as abandoned and remove it.
             if stack.enter_context(_try_lock(path)) and path.exists():
                 break
         entry = state_path / path.name
@@ -43,7 +44,7 @@ def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -
 
 
 def list_abandoned_directories(state_path: Path) -> list[Path]:
-    """Return the staging directories of a state that no process uses anymore. Raises ``StateError``."""
+    """Return the staging directories that are no longer used by any process. Raises ``StateError``."""
     with _convert_errors():
         return [path for _, path in _iter_abandoned(state_path, None) if path.exists()]
 
@@ -60,9 +61,10 @@ def remove_abandoned_directories(state_path: Path, purpose: Purpose | None = Non
 
 
 def _iter_abandoned(state_path: Path, purpose: Purpose | None) -> Iterator[tuple[Path, Path]]:
-    """Yield entries of the state directory with the directories that they stand for, while those are locked.
+    """Yield ``(entry in the state directory, resolved path)`` for each abandoned staging directory.
 
-    Other directories are not searched: on a network file system, the lock of another machine may be invisible.
+    Each directory is locked while the caller processes it. Only the state directory is searched, because on a network
+    file system, a lock held by another machine may not be visible.
     """
     for entry in sorted(state_path.glob(f"{_PREFIX}{purpose or '*'}-*")):
         path = entry.resolve()

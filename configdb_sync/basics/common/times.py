@@ -1,4 +1,4 @@
-"""The forms in which users give a duration or a point in time. Every option and setting takes them (U27)."""
+"""Parse the duration and time formats that command-line options and settings accept (U27)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MONTH = re.compile(r"[0-9]{4}-[0-9]{2}")
 
 
 def match_duration(text: str) -> timedelta | None:
-    """Return the duration that a text such as ``8h``, ``1h30m`` or ``2 days`` gives, or None. It may be zero."""
+    """Parse a duration such as ``8h``, ``1h30m`` or ``2 days``. Zero is allowed. Return None for invalid input."""
     if not _DURATION.fullmatch(text.strip()):
         return None
     return timedelta(seconds=sum(int(count) * _SECONDS_BY_UNIT[unit[0]] for count, unit in _TERM.findall(text)))
@@ -32,17 +32,19 @@ def parse_duration(text: str, name: str) -> timedelta:
 
 
 def parse_past_time(value: str | date | timedelta, name: str, now: datetime) -> datetime:
-    """Return the time that is a duration before ``now``, or the start of a month, date or time.
+    """Parse a point in the past, given as a duration before ``now`` or as a month, date or time.
 
-    Raises ``SettingsError``, using ``name`` to describe the value.
+    A month or date resolves to the start of that period. Invalid input raises ``SettingsError``, whose message refers
+    to the value as ``name``.
     """
     return _parse_time(value, name, now, is_future=False)
 
 
 def parse_future_time(value: str | date | timedelta, name: str, now: datetime | None) -> datetime:
-    """Return the time that is a duration after ``now``, or the end of a month, date or time.
+    """Parse a point in the future, given as a duration after ``now`` or as a month, date or time.
 
-    Without ``now``, a duration is refused. Raises ``SettingsError``, using ``name`` to describe the value.
+    A month or date resolves to the end of that period. If ``now`` is None, durations are rejected. Invalid input raises
+    ``SettingsError``, whose message refers to the value as ``name``.
     """
     return _parse_time(value, name, now, is_future=True)
 
@@ -63,7 +65,7 @@ def _parse_time(value: str | date | timedelta, name: str, now: datetime | None, 
 
 
 def _parse_iso_time(text: str, *, at_end: bool) -> datetime:
-    """Without an offset, the text is in UTC, so that it means the same on every machine."""
+    """Parse an ISO 8601 month, date or time. The default time zone is UTC, so that all machines agree."""
     if _MONTH.fullmatch(text):
         start = datetime.fromisoformat(f"{text}-01").replace(tzinfo=UTC)
         return (start + timedelta(days=31)).replace(day=1) if at_end else start

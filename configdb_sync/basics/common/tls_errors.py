@@ -13,7 +13,7 @@ _NAME_MISMATCH_CODES = frozenset({62, 64})
 _MALFORMED_CODES = range(78, 95)
 _MAX_CAUSE_DEPTH = 8
 _QUOTED_DATA = re.compile(r"""\W*(?<!\w)b?['"].*""", re.DOTALL)
-# Their message is the first line that arrived. They are named, because http.client is slow to import.
+# These exceptions quote the first line of the response. They are matched by name because http.client is slow to import.
 _STATUS_LINE_ERRORS = frozenset({"BadStatusLine", "UnknownProtocol"})
 
 # OpenSSL's reasons for a failed handshake, grouped by their fix.
@@ -37,7 +37,7 @@ _CIPHER_REASONS = frozenset({"NO_SHARED_CIPHER", "SSLV3_ALERT_HANDSHAKE_FAILURE"
 
 
 def describe_cause(error: BaseException) -> str:
-    """Return a short description of an error's innermost cause, without the header or the data that it quotes."""
+    """Return a short description of an error's root cause, with any quoted headers or data removed."""
     *_, innermost = _iter_causes(error)
     if isinstance(innermost, TimeoutError):
         return "timed out"

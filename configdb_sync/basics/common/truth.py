@@ -6,10 +6,10 @@ from typing import ClassVar
 
 
 class NoTruthValue:
-    """Makes ``if result:`` raise ``TypeError``, with a message that names what to test instead.
+    """A base class that makes ``if result:`` raise a ``TypeError`` that explains which attribute to test.
 
-    Python would treat every result as true, even a failed or an empty one. No other answer is safe either, because
-    ``if env.sync():`` may mean "has succeeded" as well as "has changed something".
+    By default, Python would treat every result as true, including failed and empty results. Defining a truth value
+    would be ambiguous: ``if env.sync():`` could mean either "the sync succeeded" or "the sync changed something".
     """
 
     _truth_hint: ClassVar[str]

@@ -1,6 +1,6 @@
-"""Short, masked, one-line texts of JSON values and of their differences (U20).
+"""Format JSON values and their differences as short, single-line strings with secrets masked (U20).
 
-The texts are for display only and cannot be parsed back. Values are masked before they are shortened, so an excerpt
+The strings are for display only and cannot be parsed back. Values are masked before they are shortened, so an excerpt
 never contains part of a secret.
 """
 
@@ -21,7 +21,7 @@ _ELLIPSIS = "…"
 def format_masked_value(
     path: Sequence[str], value: JsonOrAbsent, masker: Masker, max_length: int = MAX_VALUE_LENGTH
 ) -> str | None:
-    """Return the start of a value as masked JSON, or None for ``ABSENT``. A mapping is shown as ``{3 keys}``."""
+    """Format a value as masked, truncated JSON, or return None for ``ABSENT``. A mapping is shown as ``{3 keys}``."""
     if value is ABSENT:
         return None
     if isinstance(value, dict) and value:
@@ -38,10 +38,10 @@ def format_masked_value(
 def format_difference(
     path: Sequence[str], before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker, max_length: int = MAX_VALUE_LENGTH
 ) -> tuple[str | None, str | None]:
-    """Return the texts of two values of one key, shortened so that their first difference is visible.
+    """Format a key's old and new values, shortening them so that the first difference remains visible.
 
-    Short values are shown as by ``format_masked_value``. If two long strings or lists have the same beginning, it is
-    replaced with an ellipsis: ``…node-7", "node-8"]``.
+    Short values are formatted with ``format_masked_value``. If two long strings or lists have a common prefix, the
+    prefix is replaced with an ellipsis: ``…node-7", "node-8"]``.
     """
     before_text = format_masked_value(path, before, masker, max_length)
     after_text = format_masked_value(path, after, masker, max_length)
@@ -65,12 +65,12 @@ def format_difference(
 
 
 def format_value(masked_value: JsonOrAbsent, max_length: int = MAX_VALUE_LENGTH) -> str:
-    """Return the start of a value that is already masked, as JSON."""
+    """Format an already masked value as JSON, truncated to ``max_length``."""
     return _shorten(_to_json_text(masked_value), max_length)
 
 
 def format_distinct_values(masked_values: Sequence[JsonOrAbsent], max_length: int = MAX_VALUE_LENGTH) -> list[str]:
-    """Like ``format_value`` for several values of one key, but show the part in which long values differ."""
+    """Format several masked values of the same key, shortening long values to the part in which they differ."""
     texts = [_to_json_text(value, sort_keys=True) for value in masked_values]
     # In sorted order, a text shares its longest prefix with one of its neighbors.
     prefix_lengths = dict.fromkeys(sorted(texts), 0)
@@ -103,7 +103,7 @@ def _to_masked_json(path: Sequence[str], value: Json, masker: Masker, *, sort_ke
 
 
 def _format_first_items(path: Sequence[str], items: list[Json], masker: Masker, max_length: int, start: int = 0) -> str:
-    """Join the masked items of a list from index ``start``, stopping after the first that exceeds ``max_length``."""
+    """Mask and join the list items from index ``start``, stopping once the result exceeds ``max_length``."""
     text = ""
     for index in range(start, len(items)):
         text += (", " if text else "") + _to_masked_json((*path, str(index)), items[index], masker)
@@ -113,7 +113,10 @@ def _format_first_items(path: Sequence[str], items: list[Json], masker: Masker, 
 
 
 def _format_items_around(path: Sequence[str], items: list[Json], index: int, masker: Masker, max_length: int) -> str:
-    """Return a list's masked text from the item before ``index`` to at least ``max_length`` characters after it."""
+    """Format a masked excerpt of a list around the item at ``index``.
+
+    The excerpt starts with the preceding item. Following items are included until their text exceeds ``max_length``.
+    """
     start_index = max(index - 1, 0)
     # Keys are sorted so that a different key order is not mistaken for the difference.
     item_texts = [

@@ -1,4 +1,4 @@
-"""Phrases for counts, nodes and problems, which all outputs share."""
+"""Shared helpers that format counts, node lists and problems for output."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ def append_node_ids(node_ids_by_line: Mapping[str, Sequence[str]]) -> list[str]:
     return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in node_ids_by_line.items()]
 
 
-def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
-    """Return each distinct line of the ``(node ID, line)`` pairs once, with its nodes."""
+def group_by_line(node_lines: Iterable[tuple[str, str]]) -> list[str]:
+    """Group ``(node ID, line)`` pairs by line, and return each distinct line followed by its node IDs."""
     node_ids_by_line = defaultdict(list)
-    for node_id, line in dict.fromkeys(lines_of_nodes):
+    for node_id, line in dict.fromkeys(node_lines):
         node_ids_by_line[line].append(node_id)
     return append_node_ids(node_ids_by_line)
 
@@ -61,5 +61,5 @@ def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
 
 
 def describe_outage(items: Collection[str]) -> str:
-    """Return the sentence with which plans and findings name the health items that are down on a node."""
+    """Format the plan or finding message for health items, such as services, that a deployment left down."""
     return f"down since a deployment: {format_names(sorted(items))}"

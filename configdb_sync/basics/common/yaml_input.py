@@ -1,7 +1,8 @@
-"""Reads YAML that may hold secrets, and describes its errors without quoting it (U3, U19).
+"""Parse YAML that may contain secrets, and report errors without quoting the input (U3, U19).
 
-An unquoted password can become a tag, an alias, an anchor or a key, so no part of an invalid text is safe to show. All
-parsing goes through libyaml, whose messages are constants. PyYAML's own parser and constructors quote their input.
+An unquoted password can be parsed as a tag, an alias, an anchor or a key, so no part of invalid YAML is safe to show.
+All parsing uses libyaml, whose error messages are constant strings. In contrast, PyYAML's pure-Python parser and its
+constructors quote their input.
 """
 
 from __future__ import annotations
@@ -27,10 +28,10 @@ _MAX_NESTING = MAX_DEPTH + 10  # An overrides file adds a few levels around each
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """A place in a text. Both numbers start at 1, and ``column`` counts characters.
+    """A line and column in a file. Both numbers start at 1, and ``column`` counts characters.
 
-    Only a line feed ends a line, as for ``grep -n``. The lines of YAML's marks and of ``str.splitlines`` also end at
-    CR, U+0085, U+2028 and others, so their numbers point past the line that the user has to fix.
+    Only a line feed ends a line, as in ``grep -n``. YAML parsers and ``str.splitlines`` also break lines at CR, U+0085,
+    U+2028 and other characters, so their line numbers can point past the line that the user has to fix.
     """
 
     line: int
@@ -38,7 +39,7 @@ class Position:
 
     @classmethod
     def from_mark(cls, mark: Any, text: str) -> Position:
-        """Return the position of one of libyaml's marks in ``text``, which has no byte order mark."""
+        """Convert a libyaml mark to a position. ``text`` must not include a byte order mark."""
         return cls(1, 1).advance(text, 0, mark.index)
 
     @classmethod
@@ -48,7 +49,7 @@ class Position:
         return cls(raw.count(b"\n", 0, offset) + 1, len(raw[line_start:offset].decode("utf-8", "replace")) + 1)
 
     def advance(self, text: str, start: int, end: int) -> Position:
-        """Return the position of the offset ``end`` in ``text``, given that this is the position of ``start``."""
+        """Return the position of offset ``end`` in ``text``. ``self`` must be the position of offset ``start``."""
         if line_count := text.count("\n", start, end):
             return Position(self.line + line_count, end - text.rfind("\n", start, end))
         return Position(self.line, self.column + end - start)
@@ -59,7 +60,7 @@ class Position:
 
 @dataclass(eq=False)
 class InvalidYamlError(ValueError):
-    """A text is not acceptable YAML. No field contains any of the text."""
+    """Raised for invalid or unsupported YAML. The error never includes any part of the input."""
 
     reason: str
     position: Position | None = None
@@ -70,7 +71,7 @@ class InvalidYamlError(ValueError):
 
 
 def convert_yaml_error(error: yaml.YAMLError, text: str) -> InvalidYamlError:
-    """Describe an error that libyaml, or a constructor on top of it, raised for ``text``."""
+    """Convert an error from libyaml or a PyYAML constructor to an ``InvalidYamlError``."""
     if isinstance(error, ReaderError):
         position = Position.from_byte_offset(text.encode("utf-8", "replace"), max(int(error.position), 0))
         return InvalidYamlError(str(error.reason), position, "remove the character, or escape it in double quotes")
@@ -79,7 +80,7 @@ def convert_yaml_error(error: yaml.YAMLError, text: str) -> InvalidYamlError:
     mark = error.problem_mark or error.context_mark
     reason = ", ".join(str(part) for part in (error.context, error.problem) if part)
     if isinstance(error, ConstructorError):
-        reason = "the value does not fit its tag or its place"
+        reason = "the value does not match its YAML tag, or is not allowed here"
     return InvalidYamlError(reason, Position.from_mark(mark, text) if mark else None)
 
 
@@ -93,23 +94,27 @@ def decode_utf8(raw: bytes) -> str:
 
 
 def decode_yaml(source: str | bytes) -> str:
-    """Return the text that the marks of a source refer to, without a byte order mark. Raises ``InvalidYamlError``."""
+    """Decode YAML input and strip the byte order mark, so that offsets match the positions reported by libyaml.
+
+    Raises ``InvalidYamlError`` if the input is not valid UTF-8.
+    """
     return decode_utf8(source.encode("utf-8", "surrogatepass") if isinstance(source, str) else source).lstrip("\ufeff")
 
 
 def load_yaml(source: str | bytes, *, unique_keys: bool = True) -> Any:
     """Parse one YAML document, allowing dates and keys of any type. Raises ``InvalidYamlError``.
 
-    Two keys of a mapping that are equal (``1`` and ``0x1``) or are the same in JSON (``1`` and ``"1"``) are an error,
-    because one of the values would be lost silently (R7). Without ``unique_keys``, the last of two equal keys wins.
-    That is meant for files that Fuel writes.
+    By default, duplicate mapping keys are an error, because one of the values would be lost silently (R7). Keys are
+    duplicates if they are equal (``1`` and ``0x1``) or have the same JSON form (``1`` and ``"1"``).
+
+    Pass ``unique_keys=False`` for files written by Fuel. The last occurrence of a key then takes precedence.
     """
     with _open_loader(source, _UniqueKeyLoader if unique_keys else _Loader) as loader:
         return loader.get_single_data()
 
 
 def load_yaml_as_strings(text: str) -> Any:
-    """Parse a text that ``load_yaml`` accepts, but keep each scalar as written: ``1.10`` and ``no`` stay strings."""
+    """Parse YAML that ``load_yaml`` accepts, but keep all scalars, such as ``1.10`` and ``no``, as strings."""
     with _open_loader(text, _StringScalarLoader) as loader:
         return loader.get_single_data()
 
@@ -140,20 +145,21 @@ class _Loader(yaml.CSafeLoader):
             raise InvalidYamlError(reason, self._find_position(node), "quote the value") from None
 
     def flatten_mapping(self, node: yaml.MappingNode) -> None:
-        """Replace `<<` with the merged keys. PyYAML 6.0.4 prefers the wrong one of two equal keys."""
+        """Expand ``<<`` merge keys. This works around PyYAML 6.0.4, which picks the wrong value when keys overlap."""
         merged_pairs, own_pairs = [], []
         for key, value in node.value:
             if key.tag != _MERGE_TAG:
                 own_pairs.append((key, value))
                 continue
-            # Later pairs win, but of several merged mappings the first one must.
+            # Later pairs override earlier pairs. Reverse the list, because the first merged mapping must take
+            # precedence.
             for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
                 if not isinstance(source, yaml.MappingNode):
                     raise InvalidYamlError("only mappings can be merged with <<", self._find_position(source))
                 self.flatten_mapping(source)
                 merged_pairs += source.value
         node.value = merged_pairs + own_pairs
-        super().flatten_mapping(node)  # It also handles the key `=`.
+        super().flatten_mapping(node)  # The base class also handles the `=` key.
 
 
 class _UniqueKeyLoader(_Loader):
@@ -174,7 +180,7 @@ class _UniqueKeyLoader(_Loader):
             key = node.value if node.tag in _SPECIAL_KEY_TAGS else self.construct_object(node, deep=True)
             if key in seen_forms or node.value in seen_forms:
                 raise InvalidYamlError(
-                    "a mapping has a duplicate key", self._find_position(node), "remove one of the two"
+                    "a mapping has a duplicate key", self._find_position(node), "remove one of the two keys"
                 )
             seen_forms.update((key, node.value))
 
@@ -186,7 +192,7 @@ class _StringScalarLoader(_Loader):
 
 @contextmanager
 def _open_loader(source: str | bytes, loader_class: type[_Loader]) -> Iterator[_Loader]:
-    """Return a loader of a text. PyYAML's errors in the block become ``InvalidYamlError``."""
+    """Yield a loader for ``source``, and convert PyYAML errors in the ``with`` block to ``InvalidYamlError``."""
     text = decode_yaml(source)
     try:
         _check_size(text)
@@ -194,11 +200,11 @@ def _open_loader(source: str | bytes, loader_class: type[_Loader]) -> Iterator[_
     except yaml.YAMLError as error:
         raise convert_yaml_error(error, text) from None
     except RecursionError:
-        raise InvalidYamlError("merge keys are nested too deeply", Position(1, 1), "use fewer of them") from None
+        raise InvalidYamlError("merge keys are nested too deeply", Position(1, 1), "use fewer merge keys") from None
 
 
 def _check_size(text: str) -> None:
-    """Raise ``InvalidYamlError`` for nesting that would overflow the stack of PyYAML's C extension, and alias bombs."""
+    """Raise ``InvalidYamlError`` for alias bombs, and for nesting that would overflow PyYAML's C stack."""
     max_aliased_count = _MAX_ALIASED_VALUES + len(text)
     value_count = aliased_count = 0
     open_collections: list[tuple[str | None, int]] = []

@@ -1,4 +1,8 @@
-"""Parse YAML blocks into top-level key entries (value, JSON text, digest and type marks), with caching."""
+"""Parse chunks of YAML into one entry per top-level key, and cache the results.
+
+A *chunk* is a piece of a file produced by ``splitter``, usually one key with its value. An entry holds the key's value,
+JSON text, digest and type marks (see ``type_marks``).
+"""
 
 from __future__ import annotations
 
@@ -34,10 +38,14 @@ _MIN_SPLIT_CHARS = 6000
 _MAX_SPLIT_DEPTH = 4
 
 _MAX_SMALL_CHUNKS_COST = 1 << 20
-"""In characters. The small chunks of one node take about a tenth of this."""
+"""The size of the cache for small chunks, in characters. One node uses about a tenth of this size."""
 
 _MAX_DUPLICATE_WARNINGS = 10
-"""Per file. A run keeps the warnings of all nodes. A block keeps one more duplicate, to tell that there are more."""
+"""The maximum number of duplicate key warnings per file.
+
+The limit is needed because a sync keeps the warnings of all nodes. A ``Block`` stores one extra duplicate, so that
+callers can detect that the limit was exceeded.
+"""
 
 MAX_JSON_BYTES = 1 << 26
 """Maximum size of a document as JSON. Only aliases and escapes can inflate a file this much."""
@@ -72,9 +80,10 @@ class BlockCache(Generic[T]):
 
 
 class ChunkCache(Generic[T]):
-    """A ``BlockCache`` for top-level chunks, in which only the room for large ones can grow.
+    """A cache for top-level chunks, with a fixed limit for small chunks and a growable limit for large chunks.
 
-    Each node has small chunks that no other node has. They would otherwise fill all the room that the large ones leave.
+    Every node has some unique small chunks. Without a separate limit, they would fill all the space that large chunks
+    do not use.
     """
 
     def __init__(self, max_cost: int) -> None:
@@ -159,17 +168,21 @@ class _CannotSplitError(Exception):
 
 
 class BlockParser:
-    """Parses blocks and caches their children, so that changing a leaf only costs parsing the child around it."""
+    """A YAML parser that caches the children of large blocks, so that only changed children are parsed again."""
 
     def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
         self.scalar_cache = scalar_cache
         self.child_cache: BlockCache[tuple[_SerializedChild, ...]] = BlockCache(cache_size)
 
     def parse(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
-        """Parse a text whose root is a mapping, splitting it into its children if it is large.
+        """Parse a YAML mapping. If the text is large, split it and parse each child separately.
 
-        ``anchors`` are the anchors of earlier chunks. Raises ``UnreadableDocumentError``. For a chunk of a file, that
-        only means that the caller must parse the entire file instead.
+        Args:
+            anchors: The anchors defined in earlier chunks of the file.
+
+        Raises:
+            UnreadableDocumentError: The text cannot be parsed. If it is only one chunk, the file may still be valid,
+                and the caller must parse the entire file instead.
         """
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
@@ -181,7 +194,7 @@ class BlockParser:
         return self.parse_unsplit(text, anchors)
 
     def parse_unsplit(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
-        """Parse a text whose root is a mapping, or that is empty, in a single pass."""
+        """Parse a YAML mapping or an empty document in a single pass."""
         parsed = parse_yaml(text, self.scalar_cache, anchors)
         if parsed.is_empty:
             return Block(())
@@ -208,10 +221,10 @@ class BlockParser:
         )
 
     def _parse_key_by_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
-        """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``.
+        """Parse a key whose value is a large mapping or list, one child at a time. Raises ``_CannotSplitError``.
 
-        When a node joins a cloud, ``nodes`` gains one child and keeps all others. Those come from the cache, so only
-        the new one is parsed.
+        For example, when a node joins the cloud, the ``nodes`` list gains one item. Only the new item is parsed, and
+        the other items come from the cache.
         """
         body = split_body(text) if max_depth else None
         if body is None or len(body.chunks) < 2:
@@ -264,7 +277,7 @@ def format_duplicate_warnings(duplicates: Sequence[DuplicateKey]) -> list[str]:
 
 def _format_duplicate_warning(duplicate: DuplicateKey) -> str:
     key = format_error_path((*duplicate.second.path, duplicate.second.text))
-    return f"duplicate key {key} on lines {duplicate.first.line} and {duplicate.second.line}; the last wins"
+    return f"duplicate key {key} on lines {duplicate.first.line} and {duplicate.second.line}; the last value is used"
 
 
 def hash_anchor(anchor: Anchor) -> str:
@@ -301,7 +314,7 @@ def _build_collision_error(subject: str, position: Position | None = None) -> Un
     return build_document_error(
         f"{subject} with a different type, and JSON cannot distinguish them",
         position,
-        "rename or remove one of the two",
+        "rename or remove one of the two keys",
     )
 
 
@@ -324,7 +337,7 @@ def _join_mapping(children: list[_SerializedChild]) -> tuple[Json, str, str]:
 
 
 def _join_list(children: list[_SerializedChild]) -> tuple[Json, str, str]:
-    """Like ``_join_mapping``, for a list."""
+    """Return a list, its JSON and its canonical JSON, without serializing any item again."""
     items = ",".join([child.json_text for child in children])
     canonical_items = ",".join([child.canonical_json for child in children])
     return [child.value for child in children], f"[{items}]", f"[{canonical_items}]"

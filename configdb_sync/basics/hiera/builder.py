@@ -1,7 +1,7 @@
-"""Build the values that Ruby would load from libyaml's events.
+"""Build Python values from libyaml events, interpreting the YAML as Ruby does.
 
-Psych and PyYAML both use libyaml, so they accept the same syntax. The meaning of scalars, tags, merge keys, aliases
-and duplicate keys follows Psych (``docs/design/files.md``).
+Psych (Ruby's YAML library) and PyYAML both use libyaml, so they accept the same syntax. This module follows Psych's
+handling of scalars, tags, merge keys, aliases and duplicate keys (``docs/design/files.md``).
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from configdb_sync.basics.hiera.events import (
 from configdb_sync.basics.hiera.scalars import MERGE, RubyScalar, ScalarError
 
 Value: TypeAlias = Any
-"""A JSON value that may also have ``RubyScalar`` values and keys. Aliases share values, so never modify one."""
+"""A JSON value that may also contain ``RubyScalar`` values and keys. Never modify it, because aliases share values."""
 
 MAX_ALIAS_EXPANSION_CHARS = 1 << 21
 """Limit on the total size of the expanded aliases in one text, to reject alias bombs."""
@@ -56,10 +56,11 @@ class Anchor:
 
 @dataclass(frozen=True, slots=True)
 class ParsedYaml:
-    """The result of parsing one text.
+    """The result of parsing a YAML string.
 
-    ``anchors`` has the last definition of each anchor in the text. ``external_anchors`` names the anchors that the text
-    uses without defining them.
+    Attributes:
+        anchors: The last definition of each anchor in the string.
+        external_anchors: The names of the anchors that the string uses but does not define.
     """
 
     value: Value
@@ -225,7 +226,7 @@ class _ValueBuilder:
             anchor = self.earlier_anchors.get(event.anchor)
             if anchor is None:
                 raise self._build_error(
-                    event, "an unquoted * starts an alias, and this one refers to an undefined anchor"
+                    event, "an unquoted * starts an alias, and this alias refers to an undefined anchor"
                 )
             self.external_anchors.add(event.anchor)
             self.has_ruby_types = self.has_ruby_types or anchor.has_ruby_types

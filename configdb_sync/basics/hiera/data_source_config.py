@@ -14,7 +14,7 @@ from configdb_sync.errors import SettingsError
 
 
 def _build_default_sources(*base_names: str) -> tuple[DataSource, ...]:
-    """Return the data sources that all layouts share, followed by a layout's base files."""
+    """Return the data sources common to all layouts, followed by the layout-specific ``base_names``."""
     names_or_name_path_pairs: tuple[str | tuple[str, str], ...] = (
         "plugins/*",
         ("override/node", "override/node/%{fqdn}"),
@@ -52,12 +52,12 @@ Two of them come from the ConfigDB design rather than from ``hiera.yaml``: ``ove
 directory on nodes, and ``override/hostname``. See ``docs/design/files.md``.
 """
 
-_SYNTAX_HINT = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "directory/*", or "-name"'
+_SYNTAX_HINT = 'write each entry as "name", "name=path", {"name": ..., "path": ...}, "directory/*" or "-name"'
 _DEFAULT_NAMES = frozenset(source.name for sources in DEFAULT_DATA_SOURCES.values() for source in sources)
 
 
 PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
-"""The key in a base file under which the plugin's settings list additional data sources (U7)."""
+"""The key path of the plugin setting that lists additional data sources, in a file such as ``astute.yaml`` (U7)."""
 
 
 def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequence[Json]) -> tuple[DataSource, ...]:
@@ -77,11 +77,15 @@ def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequen
 
 
 def apply_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -> tuple[DataSource, ...]:
-    """Apply ``entries``, in order, to the data sources of ``base_sources``.
+    """Apply the entries of a ``data_sources`` setting to ``base_sources``, in order.
 
-    A bare name is also the path. An existing name keeps its position and gets the new path. ``-name`` removes a data
-    source, and may name a default of the other layout because one setting serves both. Raises ``SettingsError`` if an
-    entry is malformed, duplicates a name or path, or has a name that ConfigDB does not allow.
+    - An entry without a path uses its name as the path.
+    - An entry for an existing data source changes the path but not the position in the list.
+    - ``-name`` removes a data source. The same setting applies to both layouts, so removing a default data source of
+      the other layout is not an error.
+
+    Raises ``SettingsError`` if an entry is malformed, duplicates a name or path, or has a name that ConfigDB does not
+    allow.
     """
     check_entries(entries)
     sources_by_name = {source.name: source for source in base_sources}
@@ -128,7 +132,7 @@ def _parse_entry(entry: Json) -> DataSource:
     source = DataSource(name, path)
     if source.is_family:
         if name != path:
-            raise _build_entry_error(entry, "a family cannot have a name that differs from its path")
+            raise _build_entry_error(entry, "an entry that ends in '*' cannot have a name that differs from its path")
         return source
     if "%{" in name:
         raise _build_entry_error(entry, "a path with placeholders needs a name; write it as 'name=path'")

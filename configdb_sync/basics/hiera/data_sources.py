@@ -1,4 +1,7 @@
-"""Data source names and paths, and their one-to-one mapping to the files of a node (U7)."""
+"""Data source names and paths, and their one-to-one mapping to a node's files (U7).
+
+A *family* is a wildcard entry, such as ``plugins/*``, that makes every file in a directory a data source.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,12 @@ _MOVE_ACTION = "action/move"
 
 @dataclass(frozen=True)
 class DataSource:
-    """A data source, or a family of data sources.
+    """A single data source, or a wildcard that defines a family of data sources.
 
-    ``path`` is relative to ``/etc/hiera``, omits ``.yaml`` and may have placeholders (``override/node/%{fqdn}``). A
-    family such as ``plugins/*`` has the same name and path. Each file directly in its directory is a data source that
-    is named after its path.
+    ``path`` is relative to ``/etc/hiera``, omits ``.yaml`` and may contain placeholders (``override/node/%{fqdn}``).
+
+    For a family such as ``plugins/*``, ``name`` equals ``path``. Each file directly in the directory becomes a data
+    source: ``plugins/foo.yaml`` is named ``plugins/foo``.
     """
 
     name: str
@@ -30,12 +34,12 @@ class DataSource:
 
     @property
     def is_family(self) -> bool:
-        """Whether this matches every file in a directory."""
+        """Whether the path is a wildcard that matches every file in a directory."""
         return self.path == "*" or self.path.endswith("/*")
 
     @property
     def directory(self) -> str:
-        """The directory of a family, ``plugins`` for ``plugins/*``, empty for ``*``."""
+        """The directory of a wildcard path: ``plugins`` for ``plugins/*``, or an empty string for ``*``."""
         return self.path[:-2]
 
     @property
@@ -64,7 +68,7 @@ def find_name_problem(name: str) -> str | None:
 
 
 def find_path_problem(path: str) -> str | None:
-    """Return the reason why ``path`` is not a valid path for a data source or family, or None."""
+    """Return the reason why ``path`` is not a valid data source path or wildcard, or None if it is valid."""
     is_family = DataSource(path, path).is_family
     segments = path.split("/")[:-1] if is_family else path.split("/")
     problem = _pick_first_problem(
@@ -108,11 +112,12 @@ class NodeMap:
     """The mapping between one node's data sources and its files. Paths are relative to ``/etc/hiera``.
 
     Attributes:
-        sources: Paths by name, for the declared data sources (even if the file is missing) and existing family members.
-        undeclared: The files that belong to no data source.
-        errors: Errors by path, for files in a family's directory that cannot be data sources.
-        notes: By name, the reason why a declared data source has no path on this node.
-        families: The directories of the families.
+        sources: File paths by data source name. Includes the declared data sources, even if their files are missing,
+            and the existing files that match a wildcard such as ``plugins/*``.
+        undeclared: The files that do not belong to any data source.
+        errors: Errors by path, for files that match a wildcard but cannot be data sources.
+        notes: The reason why a declared data source has no path on this node, by data source name.
+        families: The directories that wildcards cover.
         declared: The names of all declared data sources.
     """
 
@@ -125,13 +130,14 @@ class NodeMap:
 
     @cached_property
     def files(self) -> Mapping[str, str]:
-        """Path to name: the reverse of ``sources``."""
+        """Data source names by file path. This is the inverse of ``sources``."""
         return {path: name for name, path in self.sources.items()}
 
     def get_path(self, name: str) -> str | None:
         """Return the path of a data source's file on this node, or None.
 
-        A family member has a path even if the node lacks the file, because an override creates it.
+        A name that matches a wildcard such as ``plugins/*`` has a path even if the file does not exist, because an
+        override can create the file.
         """
         if name in self.sources:
             return self.sources[name]
@@ -151,10 +157,11 @@ class NodeMap:
 def map_data_sources_to_files(
     sources: Sequence[DataSource], facts: Mapping[str, Json], file_paths: Collection[str]
 ) -> NodeMap:
-    """Map data sources to the files of a node.
+    """Map data sources to a node's files.
 
-    If two declared data sources expand to the same path, the more specific one gets the file: fewer placeholders win,
-    then more literal text, then the earlier declaration. A declared data source always wins over a family.
+    If two declared data sources expand to the same path, the file is assigned to the data source with fewer
+    placeholders. Ties are broken by the longer literal text, and then by declaration order. A declared data source
+    always takes precedence over a wildcard such as ``plugins/*``.
     """
     names_by_path: dict[str, str] = {}
     notes: dict[str, str] = {}
@@ -212,14 +219,14 @@ def _is_family_member(path: str, family_directories: frozenset[str]) -> bool:
 
 
 def _find_member_name_problem(name: str, declared_names: frozenset[str]) -> str | None:
-    """Return the reason why a file in a family's directory cannot become the data source ``name``, or None."""
+    """Return the reason why a file that matches a wildcard cannot become the data source ``name``, or None."""
     if name in declared_names:
         return "already belongs to a data source with a different file"
     return find_name_problem(name)
 
 
 def _sort_by_declaration(sources: Sequence[DataSource], paths_by_name: Mapping[str, str]) -> list[str]:
-    """Return the names in order of declaration. The members of a family take its position, sorted by name."""
+    """Return the data source names in declaration order, expanding each wildcard to its sorted matches."""
     members_by_directory: dict[str, list[str]] = {}
     declared_names = {source.name for source in sources if not source.is_family}
     for name in sorted(paths_by_name.keys() - declared_names):

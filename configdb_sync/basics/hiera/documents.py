@@ -1,6 +1,6 @@
 """Read Hiera files as Ruby does, into the JSON form that ConfigDB stores (U11, U18, U19).
 
-A run creates one ``HieraReader``, which caches parsed blocks. A ``HieraDocument`` is the content of one file.
+Each sync creates one ``HieraReader``, which caches parsed blocks. A ``HieraDocument`` is the content of one file.
 """
 
 from __future__ import annotations
@@ -53,20 +53,21 @@ class HieraDocument:
 
     @property
     def key_digests(self) -> Mapping[str, str]:
-        """The ``jsonvalues.hash_value`` of each top-level key's value."""
+        """The digest of each top-level value, by key, as computed by ``jsonvalues.hash_value``."""
         return {key: entry.digest for key, entry in self._entries.items()}
 
     @property
     def digest(self) -> str:
-        """The ``jsonvalues.hash_document`` of the values."""
+        """The digest of the whole document, as computed by ``jsonvalues.hash_document``."""
         if self._digest is None:
             self._digest = combine_digests((key, entry.digest) for key, entry in self._entries.items())
         return self._digest
 
     def to_json_bytes(self, values: Mapping[str, Json] | None = None) -> bytes:
-        """Return the file's values, or an edited copy of them, as compact ASCII JSON like ``jsonvalues.dumps``.
+        """Serialize the file's values as compact ASCII JSON, like ``jsonvalues.dumps``.
 
-        The blocks that the copy shares with the file are not encoded again.
+        Pass ``values`` to serialize an edited copy instead. The cached JSON is reused for blocks that the copy shares
+        with the file.
         """
         members = (
             entry.json_member if (entry := self._entries.get(key)) and entry.value is block else dump_member(key, block)
@@ -97,8 +98,9 @@ class HieraReader:
             return HieraDocument(raw, *self._parse_entries(decode(raw)), self)
 
     def _parse_entries(self, text: str) -> _EntriesAndWarnings:
-        # The caches must hold all blocks of a node, as YAML and as JSON, or they would never be hit. Other files repeat
-        # the blocks of the largest document, and a rule adds another version of each block that it changes.
+        # The caches are useful only if they can hold all of a node's blocks, as both YAML and JSON. A multiple of the
+        # largest document's size is enough: the other files repeat its blocks, and a rule adds one more version of each
+        # block that it changes.
         self._block_cache.grow(6 * len(text))
         self._parser.child_cache.grow(6 * len(text))
         chunks = self._splitter.split(text)
@@ -106,7 +108,7 @@ class HieraReader:
         return self._parse_unsplit_cached(text) if parsed is None else parsed
 
     def parse_file_text(self, raw: bytes) -> FileText | None:
-        """Split a file's text by top-level key. Returns None if the file can only be rewritten entirely."""
+        """Split a file's text by top-level key. Return None if its formatting does not allow editing single keys."""
         with self._lock:
             return self._text_parser.parse(raw)
 

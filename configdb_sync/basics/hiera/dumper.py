@@ -1,9 +1,8 @@
-"""Serialize values as YAML that every version of Psych reads back unchanged.
+"""Serialize values as YAML that every version of Psych, Ruby's YAML library, reads back unchanged.
 
-Strings are always double-quoted on one line, and other scalars are plain. Tests against Ruby show that no other style
-preserves every type and string (YAML-03, YAML-04, YAML-12). Unprintable characters are escaped, because a raw U+2028 or
-U+0085
-would be folded into a space.
+Strings are always double-quoted on one line, and other scalars are unquoted. Tests against Ruby show that no other
+style preserves every type and string (YAML-03, YAML-04, YAML-12). Unprintable characters are escaped, because a raw
+U+2028 or U+0085 would be folded into a space.
 """
 
 from __future__ import annotations

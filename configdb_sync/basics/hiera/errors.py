@@ -24,7 +24,7 @@ class UnreadableDocumentError(DocumentError):
 def build_document_error(
     reason: str, position: Position | None = None, hint: str | None = None
 ) -> UnreadableDocumentError:
-    """Build an error for a problem at a position. ``reason`` must not quote a file, not even a tag or a key."""
+    """Build an error for a problem at ``position``. ``reason`` must not include file content, even a tag or key."""
     if position is None:
         return UnreadableDocumentError(reason, hint=hint, reason=reason)
     return UnreadableDocumentError(
@@ -33,9 +33,10 @@ def build_document_error(
 
 
 def format_error_path(path: Iterable[object]) -> str:
-    """Format the keys and list indexes of a valid document as a short printable string, such as ``nodes.0.fqdn``.
+    """Format a path of keys and list indexes as a short printable string, such as ``nodes.0.fqdn``.
 
-    The path ends at the name of a secret, because an unquoted ``{secret}`` is a mapping with that key.
+    The path is cut off after the first secret-like key name, because later keys may be the secret itself. For example,
+    YAML parses the unquoted value in ``password: {abc}`` as a mapping with the key ``abc``.
     """
     segments = []
     for segment in map(str, path):

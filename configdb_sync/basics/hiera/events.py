@@ -52,9 +52,10 @@ class TagError(ScalarError):
 
 
 class ScalarCache:
-    """A thread-safe cache of resolved plain scalars. Most files share the same few thousand.
+    """A thread-safe cache of resolved unquoted scalars. Most files contain the same few thousand scalars.
 
-    The builder reads ``values`` once per scalar, so it is a plain dict that is cleared when full.
+    The ``builder`` module looks up every scalar in ``values``. For speed, ``values`` is a plain dict that is cleared
+    when it is full.
     """
 
     def __init__(self) -> None:

@@ -34,9 +34,11 @@ from configdb_sync.basics.hiera.splitter import BOM, DocumentSplitter
 class KeyText:
     """The section of a file that belongs to one top-level key.
 
-    ``key`` is the key's JSON form, or None for a merge key. ``text`` runs from the start of the key's line to the end
-    of its value's last line. ``gap`` runs from that newline to the next key. ``dependencies`` has the indexes of the
-    sections whose anchors this one uses.
+    Attributes:
+        key: The key as it appears in JSON, or None for a merge key.
+        text: The text from the start of the key's line to the end of the value's last line, without the final newline.
+        gap: The text between this section and the next key, starting with the newline.
+        dependencies: The indexes of the sections that define anchors used in this section.
     """
 
     key: str | None
@@ -47,7 +49,13 @@ class KeyText:
 
 @dataclass(frozen=True, slots=True)
 class FileText:
-    """A file as ``head``, ``sections`` and ``tail`` (from a ``...`` marker on). Keys are indented to ``key_column``."""
+    """The text of a file, split into one section per top-level key.
+
+    Attributes:
+        head: The text before the first key.
+        tail: The document end marker (``...``), if any, and the text after it.
+        key_column: The indentation of the top-level keys.
+    """
 
     head: str
     sections: tuple[KeyText, ...]
@@ -61,7 +69,7 @@ class FileText:
         return "".join([self.head, *texts_and_gaps, self.tail])
 
     def find_section_indexes(self, key: str) -> list[int]:
-        """Return the indexes of the sections for ``key``. If there are several, the last one wins."""
+        """Return the indexes of the sections that define ``key``. For a duplicate key, the last section applies."""
         return [index for index, section in enumerate(self.sections) if section.key == key]
 
     def replace_sections(self, texts_by_index: dict[int, str]) -> FileText:
@@ -72,7 +80,7 @@ class FileText:
         return replace(self, sections=tuple(sections))
 
     def append_section(self, key: str, text: str) -> FileText:
-        """Return a copy with a key appended. A file without a final newline stays without one."""
+        """Return a copy with a key appended. The copy lacks a final newline if the original did."""
         last_gap = self.sections[-1].gap if self.sections else self.head
         newline = self.style.newline
         if last_gap.endswith("\n") or not (last_gap or self.sections):
@@ -93,7 +101,10 @@ class FileText:
 
 
 def _replace_last_gap_and_append(file_text: FileText, last_gap: str, *new_sections: KeyText) -> FileText:
-    """Return a copy with its last gap (or its head, if it has no keys) replaced, and ``new_sections`` appended."""
+    """Return a copy with the text after the last section set to ``last_gap``, followed by ``new_sections``.
+
+    If the file has no sections, ``last_gap`` replaces its ``head``.
+    """
     if not file_text.sections:
         return replace(file_text, head=last_gap, sections=new_sections)
     *earlier_sections, last_section = file_text.sections
@@ -114,10 +125,10 @@ class FileTextParser:
         self._layout_cache: ChunkCache[_ChunkLayout] = ChunkCache(cache_size)
 
     def parse(self, raw: bytes) -> FileText | None:
-        """Split a file that contains a mapping or is empty.
+        """Split a file into one section per top-level key. The file must contain a mapping or be empty.
 
-        Returns None unless each key has separate lines. This excludes a flow-style root, ``? `` keys, several keys on
-        one line, and YAML's unusual line breaks. Such a file can only be rewritten entirely.
+        Returns None if the keys cannot be edited individually, in which case the whole file must be rewritten. This
+        happens with a flow-style root, ``? `` keys, several keys on one line, or unusual line break characters.
         """
         text = raw.decode("utf-8")
         head = BOM if text.startswith(BOM) else ""
@@ -153,7 +164,7 @@ class FileTextParser:
                 raise _UnsupportedLayoutError
             key_column = layout.key_column
 
-            # New text imitates the first chunk that reveals a style. For a dash, an offset of 0 is a style too.
+            # New text uses the first indentation style found in the file. Note that 0 is a valid dash offset.
             indent = indent or layout.indent
             if dash_offset is None:
                 dash_offset = layout.dash_offset
@@ -192,9 +203,10 @@ class _KeySpan:
 
 @dataclass(frozen=True, slots=True)
 class _ChunkLayout:
-    """A chunk's text, split as in ``FileText``, and its indentation. None means that the chunk does not reveal it.
+    """A chunk's text, split as in ``FileText``, and its indentation.
 
-    The sections have no ``dependencies`` yet, because those refer to the rest of the file.
+    An indentation field is None if it cannot be determined from the chunk. The sections' ``dependencies`` are still
+    empty, because they refer to other chunks.
     """
 
     head: str

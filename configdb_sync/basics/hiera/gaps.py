@@ -1,4 +1,7 @@
-"""What Hiera on a node may read, but a lookup here cannot evaluate (U24, U33). No I/O."""
+"""Describe the parts of a node's Hiera hierarchy that configdb-sync cannot evaluate in a lookup (U24, U33).
+
+These *gaps* can cause Hiera on the node to return a different value. This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,14 @@ _LITERAL_PREFIX = re.compile(r"(?:[\w:-](?![?*{]))*")
 
 @dataclass(frozen=True)
 class HierarchyGap:
-    """A part of a node's hierarchy that is not evaluated.
+    """A part of a node's Hiera hierarchy that configdb-sync cannot evaluate.
 
     Attributes:
-        description: A clause that names the part and the reason. It contains no values.
-        position: The number of evaluated data sources that Hiera reads before it.
-        keys: The top-level keys that it has, or None if it may have any.
-        unread_file: Its file, if Hiera is certain to read that.
-        data_source: Its data source, if the values are known but not whether Hiera reads them.
+        description: A phrase that explains which part is not evaluated, and why. It never contains Hiera values.
+        position: The number of evaluated data sources that Hiera reads before this part.
+        keys: The top-level keys in this part, or None if they are unknown.
+        unread_file: The affected file, if Hiera definitely reads it.
+        data_source: The affected data source, if its values are available but it is unknown whether Hiera reads them.
     """
 
     description: str
@@ -33,20 +36,23 @@ class HierarchyGap:
     data_source: str | None = None
 
     def may_affect(self, search_depths: Mapping[str, int]) -> bool:
-        """Return whether it may change the result of a lookup with these ``HieraResult.search_depths``."""
+        """Return whether this gap could change a lookup's result, given the lookup's ``HieraResult.search_depths``."""
         return any(
             self.position <= depth and (self.keys is None or key in self.keys) for key, depth in search_depths.items()
         )
 
 
 def describe_lookup_options(layers: Sequence[Layer], keys: Collection[str], merge: MergeStrategy) -> Iterator[str]:
-    """Yield a clause for each layer whose ``lookup_options`` may ask for more than ``merge`` for one of the keys."""
+    """Yield a warning for each layer whose ``lookup_options`` could change the lookup of any of the ``keys``.
+
+    Options that only select the ``merge`` strategy that is already in use do not cause a warning.
+    """
     plain_options = ({"merge": merge.value}, {"merge": {"strategy": merge.value}})
     for layer in layers:
         if any(options not in plain_options for options in _select_options(layer.document.get(LOOKUP_OPTIONS), keys)):
             yield (
-                f"the {LOOKUP_OPTIONS} in {layer.name} are ignored, as by hiera() and Fuel's Puppet 3;"
-                " lookup() and class parameters apply them from Puppet 4.9 on"
+                f"the {LOOKUP_OPTIONS} in {layer.name} are ignored. Fuel's Puppet 3 and hiera() also ignore them,"
+                " but Puppet 4.9 and later apply them to lookup() and class parameters"
             )
 
 
@@ -56,9 +62,10 @@ def _select_options(options_by_name: Json, keys: Collection[str]) -> Iterable[Js
 
 
 def _may_match(name: str, key: str) -> bool:
-    """Return whether an entry of ``lookup_options`` may apply to a key.
+    """Return whether a ``lookup_options`` entry may apply to a key.
 
-    Only the literal start of a pattern is compared: it is in Ruby's syntax, and a node could make it run forever.
+    For a regular expression, only the literal prefix is compared. The expression is not evaluated, because it uses Ruby
+    syntax and a node could supply an expression that never finishes matching.
     """
     if "%{" in name:
         return True

@@ -26,7 +26,10 @@ _INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
 
 class HieraLevel(NamedTuple):
-    """A level on one node. ``parts`` has text at the even indexes, and unresolved expressions between them."""
+    """A hierarchy level, interpolated with one node's variables.
+
+    ``parts`` contains literal text at even indexes and unresolved ``%{...}`` expressions at odd indexes.
+    """
 
     template: str
     parts: tuple[str, ...]
@@ -46,12 +49,15 @@ class HieraLevel(NamedTuple):
 
     @property
     def file(self) -> str | None:
-        """The file that Hiera reads if the unresolved expressions are empty, or None if that is no valid path."""
+        """The file that Hiera reads if all unresolved expressions are empty, or None if the path would be invalid."""
         path = "".join(self.parts[::2])
         return None if _INVALID_PATH.search(path) else path + SUFFIX
 
     def may_read(self, file: str) -> bool:
-        """Return whether the level may refer to a file, or into a directory, whose path ends in a slash."""
+        """Return whether this level could refer to ``file``.
+
+        If ``file`` ends in a slash, return whether the level could refer to any file in that directory.
+        """
         if file.endswith("/"):
             return self.parts[0].startswith(file) or (not self.is_resolved and file.startswith(self.parts[0]))
         if self.is_resolved:
@@ -60,7 +66,7 @@ class HieraLevel(NamedTuple):
 
 
 class UnreadFile(msgspec.Struct, frozen=True):
-    """A file in ``/etc/hiera`` whose values are unknown. ``keys`` are its top-level keys, if those are known."""
+    """A file in ``/etc/hiera`` whose values are unknown. ``keys`` lists its top-level keys, or is None if unknown."""
 
     path: str
     keys: tuple[str, ...] | None
@@ -71,13 +77,13 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
 
     Attributes:
         levels: Path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. Empty if unknown.
-        notes: The parts of ``hiera.yaml`` that lookups ignore.
-        version: The version of ``hiera.yaml``.
-        hash_merge: How ``hiera_hash`` merges.
-        merge_notes: The options of a deep merge that lookups ignore.
-        unread_files: The files that the levels may refer to, but that are no data sources or could not be read.
-        option_types: The resource types of the services' files that the node had. They are recorded with its hierarchy,
-            because both decide where an override goes (F10).
+        notes: Messages about the parts of ``hiera.yaml`` that lookups ignore.
+        version: The format version of ``hiera.yaml``.
+        hash_merge: The merge strategy that ``hiera_hash`` uses.
+        merge_notes: Messages about the deep merge options that lookups ignore.
+        unread_files: Files that the levels may refer to, but that are not data sources or could not be read.
+        option_types: The Puppet resource types, such as ``nova_config``, for the service configuration files on the
+            node. They are stored with the hierarchy because both determine where an override is written (F10).
     """
 
     levels: tuple[str, ...]
@@ -93,7 +99,7 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
         return [HieraLevel(level, tuple(split_template(level, scope))) for level in self.levels]
 
     def with_rejection(self, error: DocumentError) -> Hierarchy:
-        """Return this hierarchy as the substitute for a ``hiera.yaml`` that ``parse`` rejected."""
+        """Return a copy to use as a fallback, with a note that explains why the node's ``hiera.yaml`` was rejected."""
         return msgspec.structs.replace(self, notes=(f"the whole file is ignored: {error.message}",))
 
 
@@ -144,26 +150,29 @@ def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
 
 
 def _check_backends(backends: list[Json]) -> list[str]:
-    """Return a note for each backend that lookups ignore. Raises ``DocumentError`` if that leaves none."""
+    """Return a note for each unsupported backend. Raises ``DocumentError`` if no backend is supported."""
     if not any(name in _BACKENDS for name in backends):
         raise DocumentError("the hierarchy reads no files because 'yaml' is not one of its backends")
     notes = []
     for name in backends:
         if not isinstance(name, str):
-            # Only a name is shown: a mapping in its place may hold a backend's credentials.
-            notes.append("a backend that is not a name is ignored")
+            # Do not show the entry, because a mapping could contain the backend's credentials.
+            notes.append("a backend entry that is not a string is ignored")
         elif name not in _BACKENDS:
             notes.append(f"the backend {name!r} is ignored")
     return notes
 
 
 def _check_datadir(yaml_settings: Json) -> list[str]:
-    """Return a note if the YAML backend names no directory. Raises ``DocumentError`` if it is not the synced one."""
+    """Check the YAML backend's ``datadir``, and return a note if it is not set.
+
+    Raises ``DocumentError`` if it is set to a directory other than ``/etc/hiera``.
+    """
     directory = None
     if isinstance(yaml_settings, dict):
         directory = yaml_settings.get(":datadir", yaml_settings.get("datadir"))
     if not isinstance(directory, str):
-        return [f"it names no datadir, so {HIERA_DATADIR} is assumed instead of Hiera's default"]
+        return [f"no datadir is set, so {HIERA_DATADIR} is assumed instead of Hiera's default"]
     if directory.rstrip("/") != HIERA_DATADIR:
         raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
     return []
@@ -176,7 +185,9 @@ def _parse_merge_behavior(config: Mapping[str, Json]) -> tuple[MergeStrategy, li
         return MergeStrategy.HASH, []
     notes = []
     if behavior == "deep":
-        notes.append("'merge_behavior: deep', with which the lower file wins in hiera_hash, is ignored")
+        notes.append(
+            "'merge_behavior: deep' is ignored here, but on the node it makes hiera_hash prefer lower-priority files"
+        )
     if config.get("deep_merge_options"):
         notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")
     return MergeStrategy.DEEP, notes
@@ -211,7 +222,7 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
 
 
 def _list_locations(level: Mapping[str, Json]) -> list[str] | None:
-    """Return the paths or URIs of a Hiera 5 hierarchy entry, or None unless it has some that lookups can follow."""
+    """Return the paths or URIs of a Hiera 5 hierarchy entry, or None if they are missing or unsupported."""
     for key in _LOCATION_KEYS:
         if key in level:
             value = level[key]

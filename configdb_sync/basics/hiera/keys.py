@@ -1,4 +1,4 @@
-"""The syntax of keys: Puppet's ``a."b.c".d``, and ``nova.conf:DEFAULT/debug`` for the option of a service (U25)."""
+"""Parse and format keys: Puppet's ``a."b.c".d`` syntax, and ``nova.conf:DEFAULT/debug`` for service options (U25)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,14 @@ from configdb_sync.basics.hiera.option_files import FILE_NAMES, FUEL_10_NAMES, O
 from configdb_sync.errors import SettingsError
 
 KeyPath: TypeAlias = tuple[str, ...]
-"""The keys that lead from the top level of a document to a value."""
+"""The sequence of keys from the root of a document to a value, such as ``("rabbit", "user")``."""
 
 _SEGMENT = re.compile(r"""(\s*"[^"]+"\s*|\s*'[^']+'\s*|[^'".]+)""")
 _NEEDS_QUOTES = re.compile(r"""['".=]|^\s|\s$|^$|^(conf|ini):""")
-"""Without quotes, the segments ``nova`` and ``conf:a`` would be read back as an option."""
+"""Matches key segments that must be quoted.
+
+This includes segments such as ``conf:a``, because an unquoted ``nova.conf:a`` would be parsed as a service option.
+"""
 
 OPTION_PARAMETERS = ("value", "ensure", "secret")
 _OPTION_KEY = re.compile(
@@ -26,13 +29,16 @@ _OPTION_KEY = re.compile(
 _OPTION_TITLE = re.compile(r"""[^\s'"=]+""")
 
 KNOWN_FILES_HINT = (
-    f"options can be set in {', '.join(sorted(FILE_NAMES.values()))}; programs such as MySQL, RabbitMQ and HAProxy"
-    " follow only Fuel's settings, which the command find searches by name"
+    f"options can be set in {', '.join(sorted(FILE_NAMES.values()))}. Programs such as MySQL, RabbitMQ and HAProxy"
+    " are configured only through Fuel's settings, which you can search with the find command"
 )
 
 
 class KeyedOutput(msgspec.Struct, frozen=True, kw_only=True):
-    """A JSON object with the segments of a ``key``. For a service option, ``option`` is that key as users write it."""
+    """A base class for JSON output objects whose ``key`` field holds a key path.
+
+    If the key is a service option, ``option`` is set to its short form, such as ``nova.conf:DEFAULT/debug``.
+    """
 
     option: str | msgspec.UnsetType = msgspec.UNSET
 
@@ -42,9 +48,10 @@ class KeyedOutput(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def parse_option_key(text: str) -> KeyPath | None:
-    """Return the path of ``FILE:SECTION/OPTION``, or None for another form. It may end in ``.ensure`` or ``.secret``.
+    """Parse ``FILE:SECTION/OPTION`` into a key path, or return None if the text does not use this syntax.
 
-    Raises ``SettingsError`` if the file is unknown or the option is malformed.
+    The text may end in ``.ensure`` or ``.secret``. Raises ``SettingsError`` if the file is unknown or the option is
+    malformed.
     """
     if not (match := _OPTION_KEY.fullmatch(text)):
         return None
@@ -55,19 +62,23 @@ def parse_option_key(text: str) -> KeyPath | None:
         if match["file"] in {name, OPTION_FILES[resource_type].path}:
             return CONFIGURATION_KEY, resource_type, match["title"], match["parameter"] or "value"
     if long_form := _suggest_long_form(match["file"], match["title"], match["parameter"] or "value"):
-        raise SettingsError(f"{match['file']} has no short form, because its options cannot be checked", hint=long_form)
-    # The shared suffix alone makes any two short names look alike.
+        raise SettingsError(
+            f"{match['file']} does not support the FILE:SECTION/OPTION syntax, because its options cannot be checked",
+            hint=long_form,
+        )
+    # Require a high similarity, because the common `.conf` suffix makes any two short file names look similar.
     similar_names = find_similar_names(match["file"], FILE_NAMES.values(), min_similarity=0.75)
     advice = suggest_names(match["file"], similar_names) or f"{KNOWN_FILES_HINT}; "
     raise SettingsError(
         f"{match['file']} is not a known configuration file",
-        hint=f"{advice}for another file, name its Puppet resource type, which is usually SERVICE_config:"
-        " configuration.TYPE.SECTION/OPTION.value. That is not checked, so select only nodes that have the file",
+        hint=f"{advice}for another file, use its Puppet resource type, which is usually SERVICE_config:"
+        " configuration.TYPE.SECTION/OPTION.value."
+        " Keys in this form are not checked, so select only nodes that have the file",
     )
 
 
 def _suggest_long_form(file_name: str, title: str, parameter: str) -> str | None:
-    """Return a hint with the key of an option in one of the ``OTHER_FILE_TYPES``, or None for any other file."""
+    """Return a hint that shows an option's full Hiera key, or None if the file is not in ``OTHER_FILE_TYPES``."""
     if any(name.endswith(f"/{file_name}") for name in FILE_NAMES.values()):
         return None  # Several services have an api-paste.ini.
     for path, resource_type in OTHER_FILE_TYPES.items():
@@ -80,7 +91,7 @@ def _suggest_long_form(file_name: str, title: str, parameter: str) -> str | None
 
 
 def format_option_key(path: Sequence[str]) -> str | None:
-    """Reverse ``parse_option_key``. Return None for a path that this form cannot express."""
+    """Format a key path as ``FILE:SECTION/OPTION``, or return None if this syntax cannot express the path."""
     match path:
         case [root, resource_type, title, parameter] if root == CONFIGURATION_KEY and resource_type in FILE_NAMES:
             text = f"{FILE_NAMES[resource_type]}:{title}{'' if parameter == 'value' else f'.{parameter}'}"
@@ -110,9 +121,10 @@ def split_key(text: str) -> list[tuple[str, bool]]:
 
 
 def format_key(path: Sequence[str]) -> str:
-    """Return a key path as users write it: as a service option if it is one, else in Puppet's syntax.
+    """Format a key path as users write it: ``FILE:SECTION/OPTION`` for a service option, otherwise with dots.
 
-    The syntax has no escapes, so an empty segment, or one with both kinds of quotes, cannot be parsed back.
+    Puppet's dotted syntax has no escape sequences. The result therefore cannot be parsed back if a segment is empty or
+    contains both single and double quotes.
     """
     return format_option_key(path) or ".".join(map(_quote_if_needed, path))
 

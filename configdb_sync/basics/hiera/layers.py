@@ -1,4 +1,7 @@
-"""Arrange a node's documents as layers, in the order in which Puppet reads them (U24)."""
+"""Arrange a node's documents in the order in which Puppet reads them (U24).
+
+A *layer* is one document in this order. A *gap* is a part of the hierarchy that cannot be evaluated (see ``gaps``).
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ _CALLER_VARIABLES = {
     "class/*": "calling_class",
     "module/*": "calling_module",
 }
-"""Families from which Hiera reads only the file of the calling class or module."""
+"""The directories in which Hiera reads only the calling class's or module's file, and the variable that selects it."""
 
 
 def is_caller_specific(data_source: str) -> bool:
@@ -32,7 +35,7 @@ def is_caller_specific(data_source: str) -> bool:
 
 
 def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]:
-    """Return a node's layout and facts from its documents by data source. Raises ``NodeError``."""
+    """Return a node's file layout and facts. ``documents`` is keyed by data source. Raises ``NodeError``."""
     base_files = {name + SUFFIX: documents[name] for name in BASE_SOURCES if documents.get(name)}
     layout = detect_layout(base_files)
     return layout, extract_facts(layout, base_files)
@@ -40,9 +43,13 @@ def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]
 
 @dataclass(frozen=True)
 class SourceOrder:
-    """A node's data sources. ``hierarchy`` has those that Hiera reads, highest priority first.
+    """The order in which Hiera reads a node's data sources.
 
-    ``gaps`` are what else it may read, and ``unresolved_levels`` the levels that depend on unknown variables.
+    Attributes:
+        hierarchy: The data sources that Hiera reads, highest priority first.
+        data_sources: All of the node's data sources that have a document, whether or not Hiera reads them.
+        gaps: The parts of the hierarchy that Hiera may also read, but that cannot be evaluated here.
+        unresolved_levels: The hierarchy levels that depend on unknown variables.
     """
 
     facts: NodeFacts
@@ -71,14 +78,14 @@ NO_CALLER = PuppetCaller()
 
 @dataclass(frozen=True)
 class NodeSettings:
-    """The layers and variables of one node.
+    """The documents and variables that are needed for Hiera lookups on one node.
 
     Attributes:
-        node: The node's value of the node level in ConfigDB.
+        node: The level value that identifies the node in ConfigDB, such as ``2`` in ``nodes=2``.
         layers: The non-empty data sources that Hiera reads, highest priority first.
         unused_layers: The non-empty data sources that are not in the hierarchy.
-        hierarchy: What is known of the node's ``hiera.yaml``.
-        order: The result of resolving it. The positions of its gaps refer to ``layers``.
+        hierarchy: The node's parsed ``hiera.yaml``, if it is known.
+        order: The hierarchy as resolved for this node. The positions in ``order.gaps`` are indexes into ``layers``.
     """
 
     node: str
@@ -91,7 +98,7 @@ class NodeSettings:
 
     @property
     def all_layers(self) -> tuple[Layer, ...]:
-        """The layers, followed by those that Hiera does not read."""
+        """The layers that Hiera reads, followed by the unused layers."""
         return (*self.layers, *self.unused_layers)
 
     @property
@@ -100,16 +107,18 @@ class NodeSettings:
         return {layer.name: layer.document for layer in self.all_layers}
 
     def select_key(self, key: str) -> dict[str, Document]:
-        """Return ``documents`` reduced to a single top-level key. Those that lack it are empty."""
+        """Return ``documents`` with each document limited to one top-level key, or empty if it lacks the key."""
         return {name: {key: document[key]} if key in document else {} for name, document in self.documents.items()}
 
 
 @dataclass(frozen=True)
 class LayerBuilder:
-    """Builds a node's layers from its documents.
+    """Arranges a node's documents in Hiera's lookup order.
 
-    ``data_sources`` modifies the default data sources. ``hierarchy`` applies to all nodes if it is set. Otherwise each
-    node's hierarchy is used if it is known, or else the default order.
+    Attributes:
+        data_sources: Entries of the ``data_sources`` setting, which modify the default data sources.
+        hierarchy: A hierarchy to use for all nodes. If None, each node's hierarchy is used, with the default order as a
+            fallback when the node's hierarchy is unknown.
     """
 
     data_sources: Sequence[Json] = ()
@@ -123,9 +132,9 @@ class LayerBuilder:
         documents: Mapping[str, Document],
         node_hierarchy: Hierarchy = UNKNOWN_HIERARCHY,
     ) -> NodeSettings:
-        """Build a node's layers from its effective data by data source.
+        """Arrange a node's effective data, keyed by data source, in Hiera's lookup order.
 
-        Raises ``NodeError`` if no base document identifies the node.
+        Raises ``NodeError`` if the node cannot be identified from a base document such as ``astute``.
         """
         nonempty_documents = {name: document for name, document in documents.items() if document}
         order = self.order_sources(nonempty_documents, node_hierarchy)
@@ -139,14 +148,16 @@ class LayerBuilder:
     def order_sources(
         self, documents: Mapping[str, Document], node_hierarchy: Hierarchy = UNKNOWN_HIERARCHY
     ) -> SourceOrder:
-        """Return the order in which a node reads the data sources of ``documents``, including the empty ones.
+        """Return the order in which Hiera reads a node's documents, including empty documents.
 
-        A document that belongs to no data source is named after its file. Raises ``NodeError`` if no base document
-        identifies the node.
+        ``documents`` is keyed by data source, or by file path for files that are not data sources. Raises ``NodeError``
+        if the node cannot be identified from a base document such as ``astute``.
 
-        Each data source appears once, at the first level that reads it. Whatever else Hiera may read becomes a *gap*,
-        whose position is the number of data sources that take precedence over it. In this example, only the node knows
-        ``calling_module``, so a lookup of ``debug`` cannot be sure that ``astute`` wins:
+        Each data source appears once, at the first level that reads it. Any other file that Hiera might read is
+        reported as a *gap*. A gap's position is the number of data sources that take precedence over it.
+
+        In this example, ``calling_module`` is unknown, so ``module/nova`` may or may not take precedence over
+        ``astute``:
 
         >>> documents = {"astute": {"uid": "1", "deployment_id": 5}, "globals": {}, "module/nova": {"debug": True}}
         >>> hierarchy = Hierarchy(("globals", "module/%{calling_module}", "astute"))
@@ -156,7 +167,7 @@ class LayerBuilder:
         >>> [(gap.position, gap.data_source) for gap in order.gaps]
         [(1, 'module/nova')]
         """
-        # Hiera's levels name files, whereas the documents are named after data sources.
+        # Hierarchy levels refer to files, but the documents are keyed by data source.
         layout, facts = identify_node(documents)
         sources = list_data_sources(layout, facts.scope, self.data_sources)
         node_map = map_data_sources_to_files(sources, facts.scope, [name + SUFFIX for name in documents])
@@ -174,8 +185,8 @@ class LayerBuilder:
         for level in levels:
             position = len(names)
             gaps += _find_unread_gaps(level, position, unread_files)
-            for name, doubt in _find_doubtful_sources(level, hierarchy, names_by_file, resolved_files).items():
-                gaps.append(HierarchyGap(doubt, position, frozenset(documents[name]), data_source=name))
+            for name, reason in _find_uncertain_sources(level, hierarchy, names_by_file, resolved_files).items():
+                gaps.append(HierarchyGap(reason, position, frozenset(documents[name]), data_source=name))
             if level.file in names_by_file and names_by_file[level.file] not in names:
                 names.append(names_by_file[level.file])
         return SourceOrder(
@@ -218,13 +229,13 @@ class LayerBuilder:
 
 
 def build_variables(node_facts: NodeFacts) -> dict[str, Json]:
-    """Return the Hiera variables that can be derived from the base files."""
+    """Return the Hiera variables, such as ``fqdn``, that can be derived from a node's facts."""
     known_facts = {"fqdn": node_facts.fqdn, "hostname": node_facts.hostname}
     if node_facts.fqdn is not None:
         known_facts["domain"] = node_facts.fqdn.partition(".")[2]
     names = {name: value for name, value in known_facts.items() if value is not None}
     facts = {**names, "networking": names}
-    # Only Fuel's globals task sets this variable, to hide files from itself.
+    # Only Fuel's globals task sets disable_globals_yaml, to exclude files from that task's lookups.
     return {**facts, "facts": facts, "disable_globals_yaml": ""}
 
 
@@ -244,29 +255,29 @@ def _build_default_hierarchy(sources: Sequence[DataSource], node_map: NodeMap) -
 def _find_unread_gaps(level: HieraLevel, position: int, files: Iterable[UnreadFile]) -> Iterator[HierarchyGap]:
     """Yield a gap for each file that a level may refer to, and whose values are unknown."""
     if not {".", ".."}.isdisjoint(str(level).split("/")):
-        yield HierarchyGap(f"{level} in hiera.yaml may lead out of {HIERA_DATADIR}, and was not read", position)
+        yield HierarchyGap(f"{level} in hiera.yaml may point outside {HIERA_DATADIR}, and was not read", position)
     for file in filter(lambda file: level.may_read(file.path), files):
         if file.keys is None:
             yield HierarchyGap(f"{file.path} was not read", position)
         elif level.is_resolved:
-            description = f"Hiera reads {file.path}, which is not in the setting data_sources"
+            description = f"Hiera reads {file.path}, which is not in the data_sources setting"
             yield HierarchyGap(description, position, file.keys, unread_file=file.path)
         else:
             yield HierarchyGap(_describe_candidate(level, file.path), position, file.keys)
 
 
-def _find_doubtful_sources(
+def _find_uncertain_sources(
     level: HieraLevel, hierarchy: Hierarchy, names_by_file: Mapping[str, str], resolved_files: Collection[str | None]
 ) -> dict[str, str]:
-    """Return the data sources that Hiera may or may not read at a level, each with the reason for the doubt."""
+    """Return the data sources that Hiera may or may not read at a level, mapped to the reason for the uncertainty."""
     if not level.is_resolved:
-        # A file that another level names outright is taken to belong there.
+        # If another level refers to a file explicitly, assume that the file belongs to that level.
         candidates = [file for file in names_by_file if file not in resolved_files and level.may_read(file)]
         return {names_by_file[file]: _describe_candidate(level, file) for file in candidates}
     if level.file and level.file in names_by_file and hierarchy.version == 3 and level.has_structured_fact:
-        return {names_by_file[level.file]: f"Hiera 1, as on Fuel's nodes, skips {level.template} in hiera.yaml"}
+        return {names_by_file[level.file]: f"Hiera 1, which Fuel nodes use, skips {level.template} in hiera.yaml"}
     return {}
 
 
 def _describe_candidate(level: HieraLevel, file: str) -> str:
-    return f"{level} in hiera.yaml has an unknown variable, and may be {file}"
+    return f"{level} in hiera.yaml has an unknown variable, and may refer to {file}"

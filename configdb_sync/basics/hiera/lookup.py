@@ -44,7 +44,7 @@ class MergeStrategy(StrEnum):
 
     @property
     def label(self) -> str:
-        """The strategy in a sentence, such as ``deep merge``."""
+        """The name of the strategy in messages, such as ``deep merge``."""
         return "first match" if self is MergeStrategy.FIRST else f"{self} merge"
 
 
@@ -67,10 +67,12 @@ class Layer:
 class HieraResult:
     """The result of a lookup.
 
-    ``layers`` has the indexes of all layers that contain the root key, even with ``MergeStrategy.FIRST``, where only
-    the first supplies the value. ``unknown_variables`` were not in the scope, and were interpolated as empty strings.
-    ``search_depths`` has the root key and those that it interpolates, each with the index of the last layer that was
-    searched for it, or the number of layers if the search did not stop early.
+    Attributes:
+        layers: The indexes of all layers that contain the root key. With ``MergeStrategy.FIRST``, only the first of
+            these layers supplies the value.
+        unknown_variables: The variables that were not in the scope, and were interpolated as empty strings.
+        search_depths: How far the search went for the root key and for each interpolated key. The depth is the index of
+            the layer at which the search stopped, or the number of layers if it did not stop early.
     """
 
     exists: bool
@@ -102,16 +104,20 @@ def lookup(
 ) -> HieraResult:
     """Look up ``key`` in ``layers``, which are ordered highest priority first.
 
-    ``scope`` has the variables for interpolation, without the ``::`` prefix. ``transform`` replaces each value that
-    is interpolated from another key. Raises ``HieraLookupError``.
+    Args:
+        scope: The variables for interpolation, without the ``::`` prefix.
+        transform: A function to apply to each value that is interpolated from another key.
+
+    Raises:
+        HieraLookupError: The values cannot be merged or interpolated, or a nested key cannot be looked up.
     """
     return _LookupContext(layers, scope or {}, transform).look_up(key, merge, hiera_version)
 
 
 def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
-    """Interpolate the variables of ``scope``, and split the text at the expressions that need more than those.
+    """Interpolate the variables in ``scope``, and split the text at the expressions that cannot be resolved.
 
-    The result has text at the even indexes, and the unresolved ``%{...}`` between them.
+    The result contains literal text at even indexes and the unresolved ``%{...}`` expressions at odd indexes.
     """
     parts, previous_end = [""], 0
     for match in _iter_expressions(text):
@@ -198,7 +204,7 @@ class _LookupContext:
             self._depth -= 1
 
     def _substitute_expressions(self, text: str) -> Json:
-        """Replace each ``%{...}`` in a text. The result is a string, unless the text is a single ``alias()``."""
+        """Expand each ``%{...}`` expression. The result is a string, unless the input is a single ``alias()`` call."""
         output_parts, previous_end = [], 0
         for match in _iter_expressions(text):
             self._expression_count += 1
@@ -328,7 +334,8 @@ def _merge_hash(upper: Json, lower: Json) -> Json:
 def deep_merge(upper: Json, lower: Json) -> Json:
     """Merge ``upper`` over ``lower`` like Ruby's deep_merge gem, including its quirks.
 
-    Lists are joined without duplicates, even a list that only ``upper`` has, and an empty mapping replaces nothing.
+    Lists are concatenated and deduplicated. A nested list is deduplicated even if it exists only in ``upper``. An empty
+    mapping in ``upper`` does not replace the value in ``lower``.
     """
     if upper is None:
         return lower
@@ -341,8 +348,8 @@ def deep_merge(upper: Json, lower: Json) -> Json:
         if isinstance(lower, dict):
             merged_value = dict(lower)
         else:
-            # The gem replaces the non-mapping with all of upper at the first key, then merges the other keys into
-            # themselves.
+            # When the gem processes the first key, it replaces the non-mapping value with all of `upper`. It then
+            # merges each remaining value with itself.
             merged_value = dict(upper)
             next(keys)
         for key in keys:

@@ -1,7 +1,7 @@
-"""The comment line that marks a file while it contains overrides (U36).
+"""Read and write the *marker*, a comment line that is present in a Hiera file while it contains overrides (U36).
 
-An editor keeps the line, and a program that writes the whole file drops it. It names keys but no values, so that the
-overrides can be found even if every record of them is lost.
+A manual edit normally preserves the marker, whereas a program that regenerates the file removes it. The marker lists
+the overridden keys, without their values, so that the overrides can be identified even if the sync records are lost.
 """
 
 from __future__ import annotations
@@ -18,9 +18,13 @@ _PREFIX = b"# Overridden by configdb-sync (keep this line): "
 
 
 class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The keys whose own value an override has ``changed`` or removed, and those that it has ``added``.
+    """The overridden keys that are listed in a file's marker comment.
 
-    Those that are ``unknown`` may have the same value from Fuel by now, so their own value must not return unasked.
+    Attributes:
+        changed: The keys whose base value was changed or removed by an override.
+        added: The keys that were added by an override.
+        unknown: The keys that Fuel may since have set to the same value as the override. Their earlier base value must
+            not be restored automatically.
     """
 
     changed: tuple[KeyPath, ...] = ()
@@ -34,7 +38,10 @@ class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def read_marker(raw: bytes) -> Marker | None:
-    """Return the marker in a file's content, or None. A malformed one has no keys, but shows that the line was kept."""
+    """Parse the marker comment in a file's content, or return None if the file has no marker.
+
+    A malformed marker is returned without any keys, so that the caller can still detect that the line is present.
+    """
     text = raw.removeprefix(BOM_UTF8)
     line = _find_marker_line(text)
     if line is None:
@@ -47,12 +54,12 @@ def read_marker(raw: bytes) -> Marker | None:
 
 
 def replace_marker(raw: bytes, marker: Marker | None) -> bytes:
-    """Return a file's content with ``marker`` as its first line, or without a marker."""
+    """Remove any marker comments from a file's content, and insert ``marker`` as the first line unless it is None."""
     bom = BOM_UTF8 if raw.startswith(BOM_UTF8) else b""
     text = b"".join(_iter_unmarked_parts(raw.removeprefix(bom)))
     if marker is None:
         return bom + text
-    # The first test only saves time; see ``_find_marker_line``.
+    # The single-byte search is only an optimization. See ``_find_marker_line``.
     newline = b"\r\n" if b"\r" in text and b"\r\n" in text else b"\n"
     # JSON escapes everything but printable ASCII, so no key can end the comment.
     return bom + _PREFIX + json.dumps(msgspec.to_builtins(marker)).encode("ascii") + newline + text
@@ -69,7 +76,8 @@ def _iter_unmarked_parts(text: bytes) -> Iterator[bytes]:
 
 def _find_marker_line(text: bytes, start: int = 0) -> slice | None:
     """Return the position of the next marker line, including its newline. A line must begin at ``start``."""
-    # Fuel's files have few comments, and searching for one byte is many times faster than for a text or a pattern.
+    # Skip ahead to a "#". Fuel's files have few comments, and a single-byte search is much faster than a substring or
+    # regex search.
     start = text.find(b"#", start)
     if start < 0:
         return None

@@ -1,11 +1,11 @@
-"""Decide which of the programs that read a file use one of its options (U38). This module does no I/O.
+"""Determine which daemons use a service option (U38). This module performs no I/O.
 
-A program is assumed to use every option of its files. The only exceptions are options of ``neutron.conf`` that belong
-to the server, because a needless restart of Neutron's agents interrupts the instances' traffic.
+A daemon is assumed to use every option in its configuration files. The only exceptions are the server-only options in
+``neutron.conf``, because restarting the Neutron agents unnecessarily would interrupt instance traffic.
 
-The tables come from the source of Neutron 8.4, 9.4 and 10.0, where no code that an agent runs reads these options. What
-a daemon registers cannot replace them: the agents register ``[database]`` without using it, and register other options
-only when they first need them.
+The lists of server-only options are based on the source code of Neutron 8.4, 9.4 and 10.0, in which no agent code reads
+these options. The lists cannot be derived from the options that a daemon registers: the agents register ``[database]``
+without using it, and register some other options only on first use.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from __future__ import annotations
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 
 _NEUTRON_AGENTS = frozenset(f"neutron-{name}-agent" for name in ("dhcp", "l3", "metadata", "openvswitch", "sriov-nic"))
-"""The agents whose source was checked. A plugin's agent is not among them, and may use any option."""
+"""The Neutron agents whose source code was checked. Agents from plugins are assumed to use every option."""
 
 SERVER_SECTIONS = frozenset({"database", "keystone_authtoken", "nova", "quotas"})
 """The sections of ``neutron.conf`` that only the server uses."""
@@ -34,7 +34,7 @@ SERVER_DEFAULT_OPTIONS = frozenset(
 
 
 def list_unaffected_programs(resource_type: str, title: str) -> frozenset[str]:
-    """Return the programs that read an option's file, but are known not to use the option (U38)."""
+    """Return the programs that read an option's configuration file, but are known not to use the option."""
     section, _, name = title.partition("/")
     # oslo.config ignores the case of every section's name except DEFAULT.
     is_for_server = name in SERVER_DEFAULT_OPTIONS if section == "DEFAULT" else section.lower() in SERVER_SECTIONS
@@ -42,5 +42,5 @@ def list_unaffected_programs(resource_type: str, title: str) -> frozenset[str]:
 
 
 def list_affected_programs(resource_type: str, title: str) -> frozenset[str]:
-    """Return the known programs that may use an option (U38). Raises ``KeyError`` unless its file is known."""
+    """Return the known programs that may use an option. Raises ``KeyError`` for an unknown resource type."""
     return frozenset(OPTION_FILES[resource_type].programs) - list_unaffected_programs(resource_type, title)

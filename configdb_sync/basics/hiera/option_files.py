@@ -1,4 +1,7 @@
-"""The files that service options are written to, and the programs that read them when they start (U34). No I/O."""
+"""Tables of service configuration files and the daemons that read them at startup (U34).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from pathlib import PurePosixPath
 from typing import Literal, NamedTuple, TypeAlias
 
 OptionOrigin: TypeAlias = Literal["file", "default", "absent", "unknown"]
-"""Where an option's present value is from. "absent" means that there is neither a line nor a declaration."""
+"""The source of an option's current value. "absent" means that it is neither set in the file nor declared."""
 
 
 class OptionFile(NamedTuple):
@@ -24,34 +27,35 @@ class OptionFile(NamedTuple):
 
     @property
     def is_paste(self) -> bool:
-        """Whether Paste reads the file, and not oslo.config. Its sections and options are not declared anywhere."""
+        """Whether this is a Paste file. Unlike oslo.config options, Paste sections and options are not declared."""
         return self.path.endswith("paste.ini")
 
 
-def _name_programs(project: str, *suffixes: str) -> tuple[str, ...]:
+def _build_program_names(project: str, *suffixes: str) -> tuple[str, ...]:
     return tuple(f"{project}-{suffix}" for suffix in suffixes)
 
 
-_NOVA = _name_programs("nova", "api", "cert", "compute", "conductor", "consoleauth", "novncproxy", "scheduler")
-_NEUTRON = _name_programs(
+_NOVA = _build_program_names("nova", "api", "cert", "compute", "conductor", "consoleauth", "novncproxy", "scheduler")
+_NEUTRON = _build_program_names(
     "neutron", "server", "dhcp-agent", "l3-agent", "metadata-agent", "openvswitch-agent", "sriov-nic-agent"
 )
-_CEILOMETER = _name_programs("ceilometer", "api", "agent-notification", "collector", "polling")
+_CEILOMETER = _build_program_names("ceilometer", "api", "agent-notification", "collector", "polling")
 
 OPTION_FILES: Mapping[str, OptionFile] = {
     "ceilometer_config": OptionFile("/etc/ceilometer/ceilometer.conf", (*_CEILOMETER, "ceilometer_wsgi")),
     "cinder_config": OptionFile(
-        "/etc/cinder/cinder.conf", (*_name_programs("cinder", "api", "backup", "scheduler", "volume"), "cinder_wsgi")
+        "/etc/cinder/cinder.conf",
+        (*_build_program_names("cinder", "api", "backup", "scheduler", "volume"), "cinder_wsgi"),
     ),
     "glance_api_config": OptionFile("/etc/glance/glance-api.conf", ("glance-api",)),
     "glance_glare_config": OptionFile("/etc/glance/glance-glare.conf", ("glance-glare",)),
     "glance_registry_config": OptionFile("/etc/glance/glance-registry.conf", ("glance-registry",)),
     "heat_config": OptionFile(
-        "/etc/heat/heat.conf", _name_programs("heat", "api", "api-cfn", "api-cloudwatch", "engine")
+        "/etc/heat/heat.conf", _build_program_names("heat", "api", "api-cfn", "api-cloudwatch", "engine")
     ),
-    "ironic_config": OptionFile("/etc/ironic/ironic.conf", _name_programs("ironic", "api", "conductor")),
-    "keystone_config": OptionFile("/etc/keystone/keystone.conf", _name_programs("keystone", "admin", "main")),
-    "murano_config": OptionFile("/etc/murano/murano.conf", _name_programs("murano", "api", "engine")),
+    "ironic_config": OptionFile("/etc/ironic/ironic.conf", _build_program_names("ironic", "api", "conductor")),
+    "keystone_config": OptionFile("/etc/keystone/keystone.conf", _build_program_names("keystone", "admin", "main")),
+    "murano_config": OptionFile("/etc/murano/murano.conf", _build_program_names("murano", "api", "engine")),
     "neutron_agent_ovs": OptionFile("/etc/neutron/plugins/ml2/openvswitch_agent.ini", ("neutron-openvswitch-agent",)),
     "neutron_api_config": OptionFile("/etc/neutron/api-paste.ini", ("neutron-server",)),
     "neutron_config": OptionFile("/etc/neutron/neutron.conf", _NEUTRON),
@@ -62,9 +66,9 @@ OPTION_FILES: Mapping[str, OptionFile] = {
     "neutron_sriov_agent_config": OptionFile("/etc/neutron/plugins/ml2/sriov_agent.ini", ("neutron-sriov-nic-agent",)),
     "nova_config": OptionFile("/etc/nova/nova.conf", (*_NOVA, "placement_wsgi")),
     "nova_paste_api_ini": OptionFile("/etc/nova/api-paste.ini", ("nova-api",)),
-    "sahara_config": OptionFile("/etc/sahara/sahara.conf", _name_programs("sahara", "api", "engine")),
+    "sahara_config": OptionFile("/etc/sahara/sahara.conf", _build_program_names("sahara", "api", "engine")),
 }
-"""By Puppet resource type."""
+"""The supported configuration files, keyed by Puppet resource type."""
 
 OPTION_PATHS: Mapping[str, str] = {
     **{resource_type: file.path for resource_type, file in OPTION_FILES.items()},
@@ -77,7 +81,10 @@ OPTION_PATHS: Mapping[str, str] = {
     "swift_container_sync_realms_config": "/etc/swift/container-sync-realms.conf",
     "swift_dispersion_config": "/etc/swift/dispersion.conf",
 }
-"""The file of each resource type, including those whose readers are unknown. A sync notes which of them a node has."""
+"""Configuration file paths by Puppet resource type, including files whose daemons are unknown.
+
+A sync records which of these files exist on each node.
+"""
 
 KNOWN_PROGRAMS = frozenset(program for file in OPTION_FILES.values() for program in file.programs)
 
@@ -86,10 +93,14 @@ FILE_NAMES: Mapping[str, str] = {
     resource_type: name if _TYPES_PER_NAME[name := PurePosixPath(path).name] == 1 else path.removeprefix("/etc/")
     for resource_type, (path, _) in OPTION_FILES.items()
 }
-"""The name of each resource type's file in a key: ``nova.conf``, or ``nova/api-paste.ini`` if it is not unique."""
+"""The file name to use in ``FILE:SECTION/OPTION`` keys, by Puppet resource type.
+
+This is normally the base name, such as ``nova.conf``. An ambiguous name includes its directory, as in
+``nova/api-paste.ini``.
+"""
 
 OPTION_TYPE_GLOBS = ("*_config", "*_conf", "*_ini", "neutron_agent_*", "neutron_plugin_*", "neutron_plumlib_*")
-"""How Puppet's modules name the resource types that stand for a line in a configuration file."""
+"""Glob patterns for the names of Puppet resource types that manage an option in a configuration file."""
 
 OTHER_FILE_TYPES: Mapping[str, str] = {
     **{path: resource_type for resource_type, path in OPTION_PATHS.items() if resource_type not in OPTION_FILES},
@@ -98,7 +109,10 @@ OTHER_FILE_TYPES: Mapping[str, str] = {
     },
     "/etc/swift/object-expirer.conf": "swift_object_expirer_config",
 }
-"""By path, the resource types of the files that have no short form because their readers are unknown."""
+"""Puppet resource types by path, for the files that do not support the ``FILE:SECTION/OPTION`` syntax.
+
+The syntax is unavailable because the daemons that read these files are unknown.
+"""
 
 FUEL_10_NAMES: Mapping[str, str] = {"ceph_conf": "ceph_config"}
-"""The resource types that have another name from Fuel 10 on."""
+"""The Puppet resource types that were renamed in Fuel 10, as a mapping from the old name to the new name."""

@@ -1,6 +1,7 @@
-"""Resolve plain scalars by the rules of Psych 4's scalar scanner. The tests compare the results with Ruby's.
+"""Determine the type and value of plain (unquoted) YAML scalars, as Ruby's Psych 4 library does (U11).
 
-Where PyYAML differs (``1,000``, ``1:30``, ``:name``, ``2016-1-1``, ``=``), this module follows Ruby (U11).
+Where PyYAML differs (``1,000``, ``1:30``, ``:name``, ``2016-1-1``, ``=``), this module follows Ruby. The tests compare
+the results with Ruby's.
 """
 
 from __future__ import annotations
@@ -36,14 +37,14 @@ class ScalarError(ValueError):
 
 
 MERGE = RubyScalar("merge", "<<")
-"""The scalar ``<<``, until its position determines whether it is a merge key or a string."""
+"""A placeholder for the scalar ``<<``, which is either a merge key or a string, depending on its position."""
 
 
 Number = TypeVar("Number", int, float)
 Scalar: TypeAlias = bool | int | float | str | RubyScalar | None
 
 MAX_DIGITS = 4300
-"""Python's default limit for converting integers to and from strings. Ruby and JSON have none."""
+"""Python's default limit for converting integers to and from strings. Ruby and JSON have no such limit."""
 
 _MAX_FLOAT_LENGTH = 60  # Ruby discards digits of longer floats in a nonstandard manner.
 _INTEGER_LIMIT = 10**MAX_DIGITS
@@ -103,7 +104,7 @@ def check_integer(value: int) -> int:
 
 
 def _resolve_keyword(text: str) -> Scalar:
-    """Return the null or boolean that a word such as ``yes`` means, or else the text itself."""
+    """Convert a keyword such as ``yes`` or ``null`` to a boolean or None. Return other strings unchanged."""
     if _NOT_A_KEYWORD.search(text):
         return text
     if text == "~" or _NULL.search(text):
@@ -183,7 +184,7 @@ def _parse_finite_float(text: str) -> float:
 
 
 def _parse_base60(text: str, number_type: Callable[[str | int], Number], prefix_pattern: re.Pattern[str]) -> Number:
-    """Parse a number such as ``1:30``. As in Ruby, the first part always counts as hours, so that is 5400."""
+    """Parse a base-60 number. As in Ruby, the first part is always treated as hours, so ``1:30`` is 5400."""
     total = number_type(0)
     for index, part in enumerate(text.split(":")):
         match = prefix_pattern.match(part)
@@ -209,7 +210,7 @@ _DAY_SECONDS = 86400
 
 
 def parse_date(text: str) -> RubyScalar | None:
-    """Parse a text that matches ``DATE``. Returns None if the day does not exist.
+    """Parse a string that matches ``DATE``. Returns None if the day does not exist.
 
     Ruby uses the Julian calendar before October 1582, so 1500-02-29 exists and 1582-10-10 does not.
     """
@@ -226,10 +227,12 @@ def parse_date(text: str) -> RubyScalar | None:
 
 
 def parse_time(text: str) -> RubyScalar | None:
-    """Parse a text that matches ``TIME``. Returns None if Ruby treats it as a string.
+    """Parse a string that matches ``TIME``. Return None if Ruby would not treat it as a time.
 
-    Ruby rolls over the 31st of a short month, hour 24 and second 60. Raises ``ScalarError`` for such a 31st with a UTC
-    offset, and for a time outside the years 1 to 9999, which has no ISO form.
+    As in Ruby, days past the end of the month, hour 24 and second 60 roll over. For example, April 31 becomes May 1.
+
+    Raises ``ScalarError`` if a day past the end of the month is combined with a UTC offset, or if the year is outside
+    the ISO range of 1 to 9999.
     """
     match = _TIME_FIELDS.fullmatch(text)
     if match is None:

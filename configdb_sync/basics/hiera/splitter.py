@@ -23,7 +23,7 @@ MAX_DOCUMENT_BYTES = 1 << 24
 BOM = "\ufeff"
 
 _MAX_KNOWN_CHUNKS = 16
-"""A node's files have about five large chunks, and a rewrite may add a second version of each."""
+"""The number of large chunks to cache. A node has about five, and a rewrite may add a second version of each."""
 
 _PATH = re.compile(r"[A-Za-z0-9_.@+-]*(?:/[A-Za-z0-9_.@+-]+)+|[A-Za-z0-9_@+-][A-Za-z0-9_.@+-]*\.yaml")
 
@@ -75,10 +75,10 @@ class BlockBody:
 
 
 class DocumentSplitter:
-    """Splits documents into top-level chunks, and recognizes the large chunks that it has seen before. Thread-safe.
+    """A thread-safe splitter that divides documents into top-level chunks and caches the large chunks (U13).
 
-    A known chunk is not searched for boundaries again, and is returned as the same object. Python stores the hash of a
-    string in the object, so looking that chunk up in a cache does not read its text again either (U13).
+    When a cached chunk occurs again, the splitter returns the same string object without searching it for boundaries.
+    Python stores a string's hash in the object, so later cache lookups do not need to rehash the chunk either.
     """
 
     def __init__(self) -> None:
@@ -108,7 +108,8 @@ class DocumentSplitter:
         known_chunks = sorted(self._large_chunks, key=len, reverse=True)
         while start < len(text):
             known_chunk = next((known for known in known_chunks if text.startswith(known, start)), "")
-            # This text may continue where the known chunk ended, so the search resumes at its last line break.
+            # In this document, the chunk may be longer than the cached chunk, so resume the search at the cached
+            # chunk's last line break.
             match = boundary.search(text, start + max(known_chunk.rfind("\n"), 0))
             if match is not None and match.lastgroup == "unsupported":
                 return None

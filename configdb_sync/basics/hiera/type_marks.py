@@ -8,9 +8,11 @@ JSON has no Symbols, integer keys, dates or times (``docs/design/files.md``). Th
   also be ``"integer"``. A ``"values": {key: MARKS}`` entry has the marks of the mapping's values.
 * ``{"each": MARKS}`` or ``{"items": {"0": MARKS}}``: the marks of all items of a list, or of the items at some indexes.
 
-A marked string gets its type back only if it is that type's canonical text: ``:x`` becomes a Symbol, but ``07`` and
-``2016-1-1`` stay strings. An override therefore takes the type that the node has at that position, and reading the
-file again yields exactly the string in ConfigDB. New keys and items take the type that all their siblings share.
+When a file is written, an override is converted to the type that the node's file had at the same position. A new key or
+list item is converted if all its siblings have the same type.
+
+A string is converted only if it is in the canonical form for the type: ``:x`` becomes a Symbol, but ``07`` and
+``2016-1-1`` remain strings. This ensures that reading the file again yields exactly the string stored in ConfigDB.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ from configdb_sync.basics.hiera.builder import Value
 from configdb_sync.basics.hiera.scalars import MAX_DIGITS, RubyScalar, ScalarError, resolve
 
 Marks: TypeAlias = Any
-"""None if the value has only JSON types; otherwise a kind or a dict, as described above."""
+"""A record of the Ruby-only types in a value, or None if it has none. The module docstring describes the format."""
 
 _INTEGER = re.compile(rf"0|-?[1-9][0-9]{{0,{MAX_DIGITS - 1}}}")
 
@@ -34,7 +36,7 @@ class KeyCollisionError(ValueError):
 
 
 def to_json(value: Value) -> tuple[Json, Marks]:
-    """Return the JSON form of a Ruby value, and its marks. Raises ``KeyCollisionError``."""
+    """Convert a Ruby value to JSON, and also return marks that record its Ruby types. Raises ``KeyCollisionError``."""
     if isinstance(value, RubyScalar):
         return value.text, value.kind
     if isinstance(value, dict):
@@ -46,12 +48,12 @@ def to_json(value: Value) -> tuple[Json, Marks]:
 
 
 def key_to_json(key: str | RubyScalar) -> tuple[str, str | None]:
-    """Return a key's JSON text and its kind (None for a string)."""
+    """Return a mapping key as a string, with the name of its Ruby type (None if the key already is a string)."""
     return (key.text, key.kind) if isinstance(key, RubyScalar) else (key, None)
 
 
 def restore_types(value: Json, marks: Marks) -> Value:
-    """Apply ``marks`` to a JSON value, ignoring marks that do not fit it."""
+    """Restore the Ruby types recorded in ``marks`` to a JSON value. Marks that do not match the value are ignored."""
     if isinstance(marks, str):
         return _restore_scalar_type(value, marks) if isinstance(value, str) else value
     if not isinstance(marks, Mapping):
@@ -71,7 +73,7 @@ def restore_types(value: Json, marks: Marks) -> Value:
 
 
 def restore_key_type(key: str, kind: object) -> str | RubyScalar:
-    """Convert a mapping key to the type ``kind``, if it is that type's canonical text."""
+    """Convert a mapping key to the Ruby type ``kind``, provided that the key is in canonical form for the type."""
     scalar = _restore_scalar_type(key, kind) if isinstance(kind, str) else key
     return scalar if isinstance(scalar, RubyScalar) else key
 
@@ -85,7 +87,7 @@ def _get_key_kind(key_kinds: object, key: str) -> object:
 
 
 def _restore_scalar_type(text: str, kind: str) -> str | RubyScalar:
-    """Convert a string to the Ruby type ``kind``, if it is that type's canonical text."""
+    """Convert a string to the Ruby type ``kind``, provided that the string is in canonical form for the type."""
     if kind == "symbol" and text.startswith(":"):
         return RubyScalar("symbol", text)
     if kind == "integer" and _INTEGER.fullmatch(text):

@@ -1,13 +1,16 @@
 """Rewrite a Hiera file with minimal changes that can be reverted byte for byte (U10, U18).
 
-* The *original* is the file as the node wrote it: the current file with every saved original text restored. The new
-  content differs from it only in top-level keys whose value changes, in new keys (which are appended), and in keys
-  with an alias to a changed key (which are expanded). The original text of each is saved; "" marks a new key.
-* Some files cannot be edited key by key: those with a flow-style root, ``? `` keys, a duplicate key, top-level merge
-  keys or a removed key. Their entire text is then saved under ``ENTIRE_FILE``, and nothing else is saved. The same
-  happens if the empty string is a changed top-level key, so the two uses cannot be confused.
-* A saved text is valid as long as the file still contains its exact replacement, even if the key has moved or other
-  keys have changed. Otherwise the node has rewritten the key (or file), and the current text is the new original.
+The *original* is the file as it was written on the node, without overrides. The *target* is the desired data.
+
+* A rewrite replaces the top-level keys whose values change, appends new keys, and expands aliases to changed keys. It
+  saves the original text of each affected key, or "" for a new key. The next rewrite uses the saved text to reconstruct
+  the original.
+* Some changes cannot be made or reverted key by key. This applies when a key is removed, and to files with a flow-style
+  root, ``? `` keys, duplicate keys or top-level merge keys. In these cases, only the entire file's text is saved, under
+  ``ENTIRE_FILE``. Because ``ENTIRE_FILE`` is the empty string, the entire text is also saved when a top-level key named
+  "" changes.
+* Saved text remains valid as long as the file contains the exact replacement, even if the key has moved or other keys
+  have changed. Otherwise, the key or file was rewritten on the node, and its current text becomes the new original.
 * Ruby-only types are taken from the original, then from the current file, then from the marks that the caller passes.
   See ``type_marks``.
 * The new content is parsed again and must match the target, including its types.
@@ -34,9 +37,12 @@ ENTIRE_FILE = ""
 
 @dataclass(frozen=True)
 class OriginalText:
-    """The node's text that a write replaced, or "" if the key did not exist.
+    """A part of a node's file that a rewrite replaced, saved so that it can be restored.
 
-    ``replacement_digests`` has the hex SHA-256 of the replacement text. It has two while a write is unconfirmed.
+    Attributes:
+        text: The original text, or "" if the key did not exist.
+        replacement_digests: The hexadecimal SHA-256 of the replacement text. While a write is unconfirmed, the digests
+            of both the previous and the new replacement are listed.
     """
 
     text: str = field(repr=False)
@@ -55,7 +61,7 @@ class OriginalText:
 def merge_original_texts(
     earlier: Mapping[str, OriginalText], later: Mapping[str, OriginalText]
 ) -> dict[str, OriginalText]:
-    """Combine the original texts of a file that may be in either of two states."""
+    """Combine the text saved by two rewrites, for use when it is unknown which version of the file the node has."""
     combined = {
         key: replace(later[key], replacement_digests=earlier[key].replacement_digests + later[key].replacement_digests)
         for key in earlier.keys() & later
@@ -70,7 +76,12 @@ def _hash_text(text: str) -> str:
 
 @dataclass(frozen=True)
 class Rewrite:
-    """A file's new content, and the original texts that it replaced, by top-level key or under ``ENTIRE_FILE``."""
+    """The result of rewriting a file.
+
+    Attributes:
+        raw: The new content of the file.
+        original_texts: The replaced text by top-level key, or the entire original file under ``ENTIRE_FILE``.
+    """
 
     raw: bytes = field(repr=False)
     original_texts: Mapping[str, OriginalText] = field(repr=False)
@@ -94,8 +105,8 @@ def rewrite_document(
     ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` has fallback type marks by
     top-level key. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby.
 
-    Every rewrite starts from the node's original, not from our last version. So however many overrides have come and
-    gone, a target with the original's values gives the original's bytes:
+    Every rewrite starts from the node's original file, not from the previous rewrite. Writing the original values
+    therefore always restores the original file byte for byte:
 
     >>> reader = HieraReader()
     >>> rewrite = rewrite_document(reader.read(b"debug:   no  # quiet"), {"debug": True})
@@ -116,22 +127,23 @@ def rewrite_document(
     file_text = current_text if original is current else reader.parse_file_text(original.raw)
     original_text = original.raw.decode("utf-8")
     if file_text is None:
-        # The keys have no lines of their own, so there is no layout to keep.
+        # The keys are not on separate lines, so the formatting cannot be preserved.
         raw = _render_entire_file(renderer, YamlStyle())
     elif (rewrite := _rewrite_by_key(renderer, original, file_text)) is None:
         raw = _render_entire_file(renderer, replace(file_text.style, newline="\n"))
     elif _can_revert_by_key(reader, rewrite, original_text):
         return rewrite
     else:
-        # The minimal edit is right, but only the entire text can undo it, as when a key was removed.
+        # The minimal edit is correct, but reverting it requires the entire original text, for example because a key was
+        # removed.
         raw = rewrite.raw
     return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(original_text, raw.decode("utf-8"))})
 
 
 def _can_revert_by_key(reader: HieraReader, rewrite: Rewrite, original_text: str) -> bool:
-    """Return whether putting back the saved text of each key gives exactly the original file."""
+    """Return whether restoring each key's saved text reproduces the original file exactly."""
     if ENTIRE_FILE in rewrite.original_texts:
-        return False  # The empty string is a changed key, whose text would be taken for the entire file's.
+        return False  # A key named "" has changed, and its text would be mistaken for the entire file.
     texts_by_key = {key: saved.text for key, saved in rewrite.original_texts.items()}
     return _render_with_restored_keys(reader.parse_file_text(rewrite.raw), texts_by_key) == original_text
 
@@ -187,7 +199,11 @@ def _parse_or_none(reader: HieraReader, text: str | None) -> HieraDocument | Non
 
 @dataclass(frozen=True, slots=True)
 class _KeyRenderer:
-    """Renders the keys of ``target``, with types from ``original`` or else from the first matching fallback marks."""
+    """Renders the top-level keys of ``target`` as YAML.
+
+    Ruby types, such as Symbols, are taken from ``original``. For a key that is not in ``original``, they are taken from
+    the first entry in ``fallback_marks`` that contains the key.
+    """
 
     reader: HieraReader
     target: Mapping[str, Json]
@@ -206,9 +222,10 @@ class _KeyRenderer:
         return _render_block(key, self.target[key], self.get_marks(key), style, column)
 
     def matches_target(self, document: HieraDocument, old_marks: Mapping[str, Json], written_keys: set[str]) -> bool:
-        """Return whether a document has the target's values and the right types.
+        """Return whether a document contains the target values with the expected Ruby types.
 
-        The ``written_keys`` must have the intended types, and all other keys those of ``old_marks``.
+        The ``written_keys`` must have the types with which they were rendered. All other keys must still have the types
+        recorded in ``old_marks``.
         """
         if not _has_same_values(document, self.target):
             return False
@@ -243,7 +260,7 @@ def _has_same_values(document: HieraDocument, target: Mapping[str, Json]) -> boo
 
 
 def _render_entire_file(renderer: _KeyRenderer, style: YamlStyle) -> bytes:
-    """Render a file that contains only the target. Raises ``DocumentError``."""
+    """Render the target data as a new file, without reusing any existing text. Raises ``DocumentError``."""
     blocks = [renderer.render(key, style) for key in renderer.target]
     text = "\n".join(["---", *blocks, ""]) if blocks else "--- {}\n"
     raw = text.encode("utf-8")
@@ -253,7 +270,7 @@ def _render_entire_file(renderer: _KeyRenderer, style: YamlStyle) -> bytes:
 
 
 def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: FileText) -> Rewrite | None:
-    """Replace individual keys in the file. Returns None if that does not produce the target."""
+    """Replace individual keys in the file. Return None if the result would not match the target data."""
     changed_keys = {
         key
         for key in renderer.target
@@ -266,13 +283,13 @@ def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: 
         if section.key is not None and section.key not in renderer.target
     }
 
-    # A key with an alias to a changed key must keep its own value, so it is written out too.
+    # If a key contains an alias to a changed key, expand the alias so that its value does not change too.
     new_texts: dict[int, str] = {}
     original_texts: dict[str, OriginalText] = {}
     for index in sorted(changed_indexes | _find_dependent_sections(file_text, changed_indexes | removed_indexes)):
         key = file_text.sections[index].key
         if key is None or len(file_text.find_section_indexes(key)) > 1:
-            return None  # Texts are saved by key, which a merge key or a duplicate does not identify.
+            return None  # Original text is saved by key name, which is ambiguous for merge keys and duplicate keys.
         new_texts[index] = renderer.render(key, file_text.style, file_text.key_column)
         original_texts[key] = OriginalText.from_replacement(file_text.sections[index].text, new_texts[index])
     new_file = file_text.replace_sections(new_texts)
@@ -284,7 +301,7 @@ def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: 
             original_texts[key] = OriginalText.from_replacement("", text)
             new_file = new_file.append_section(key, text)
 
-    # In YAML, new lines can change the meaning of their neighbors. Only parsing the result shows that they have not.
+    # In YAML, new lines can change the meaning of adjacent lines, so parse the result to verify it.
     document = _parse_or_none(renderer.reader, new_file.render()) if new_file.sections else None
     if document is None or not renderer.matches_target(document, original.get_type_marks(), set(original_texts)):
         return None

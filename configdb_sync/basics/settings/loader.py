@@ -1,8 +1,14 @@
-"""Loads the settings from flags, environment variables, a file and defaults into one frozen value (U3).
+"""Load the settings from flags, environment variables, a file and defaults into an immutable object (U3).
 
-In order of precedence, the sources are: the command's flags, ``CONFIGDB_SYNC_<NAME>`` variables, the settings file
-(mode 0600), additional layers such as the Fuel plugin's settings (``fuel.plugin.fuel_settings``), and the defaults. The
-origin of each value is recorded. The Keystone login comes from the same sources, and is stored as keystoneauth's
+The sources are, in order of precedence:
+
+1. Command-line flags.
+2. ``CONFIGDB_SYNC_<NAME>`` environment variables.
+3. The settings file (mode 0600).
+4. Additional sources, such as the Fuel plugin's settings (``fuel.plugin.fuel_settings``).
+5. The defaults.
+
+The origin of each value is recorded. Keystone credentials come from the same sources, and are stored as keystoneauth's
 ``OS_*`` variables.
 """
 
@@ -51,14 +57,17 @@ LOGIN_OPTIONS = frozenset(
 )
 """The valid keys under ``login`` in the settings file: keystoneauth's variables in lower case, without ``OS_``."""
 _AUTH_ENDPOINT_VARIABLES = frozenset({"OS_AUTH_URL", "OS_CLOUD"})
-"""The layer that sets one of these is the base of the login. Layers with lower precedence are ignored."""
+"""The variables that select the Keystone endpoint.
+
+Once a settings source defines either variable, credentials from sources with lower precedence are ignored.
+"""
 NON_SETTING_VARIABLES = frozenset(
     {
         *("SETTINGS", "FAILPOINT", "PYTHON", "PYTHONS", "RUNTIME", "CONDA_CHANNEL"),
         *("CACHE", "PACKAGES", "FIXTURES", "TEST_SHELL", "NODE_RUBY", "CONTRACT_URL"),
     }
 )
-"""Variables of the launcher, the build and the tests, without the prefix. They are valid, but are not settings."""
+"""Valid ``CONFIGDB_SYNC_*`` suffixes that are not settings. They are used by the launcher, the build and the tests."""
 _CREDENTIAL_VARIABLES = frozenset({"OS_USERNAME", "OS_USER_ID", "OS_CLOUD", "OS_TOKEN", "OS_APPLICATION_CREDENTIAL_ID"})
 
 _SECTIONS = ("login", "services")
@@ -67,10 +76,13 @@ _SYNTAX_HINT = "write one `name: value` pair per line"
 SERVICES = ("configdb", "tenants", "watch")
 """The valid keys under ``services`` in the settings file. Each has a mapping of that service's options."""
 ENABLED_KEY = "enabled"
-"""The key in a service's section that says whether it runs on this machine. All other keys are its options."""
+"""The key in a ``services`` section that enables the service on this machine. The other keys configure the service."""
 
 PRESETS = ("status-page", "api")
-"""The ``admin`` commands that store options of services, each in a file of its name beside the settings file."""
+"""The ``admin`` subcommands that save settings for the configdb-sync services.
+
+Each subcommand writes a file next to the settings file. For example, ``admin api`` writes ``api.yaml``.
+"""
 
 
 @dataclass(frozen=True)
@@ -86,9 +98,11 @@ class SettingsLayer:
 class Settings:
     """The settings of a command. Each field is annotated with its parser.
 
-    ``origins`` maps field names to the source of their value. ``login`` contains keystoneauth's ``OS_*`` variables,
-    including secrets, and ``login_origins`` their sources. ``services`` contains the unparsed options of each of
-    ``SERVICES`` from the settings file.
+    Attributes:
+        origins: The source of each setting's value, by field name.
+        login: The Keystone credentials as ``OS_*`` variables, including secrets.
+        login_origins: The source of each variable in ``login``.
+        services: The unparsed options from the settings file's ``services`` section, by service name.
     """
 
     configdb: Annotated[str, parsers.parse_configdb] = "embedded"
@@ -128,7 +142,7 @@ class Settings:
 
     @property
     def has_credentials(self) -> bool:
-        """Whether the login has a user or token. The plugin's settings may have only a Keystone URL."""
+        """Whether ``login`` includes a user or token. The plugin's settings may provide only a Keystone URL."""
         return not _CREDENTIAL_VARIABLES.isdisjoint(self.login)
 
     def get_file(self, name: str) -> Path | None:
@@ -224,13 +238,16 @@ def read_settings(
 
 
 def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:
-    """Return the options that one of ``PRESETS`` has stored, by service. Raises ``SettingsError``."""
+    """Return the options saved by the ``admin <preset>`` command, by service. Raises ``SettingsError``."""
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     return _parse_services(path, _read_settings_file(path).get("services")) if path.exists() else {}
 
 
 def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None:
-    """Store what ``read_preset`` returns. Raises ``SettingsError``."""
+    """Save the options of the ``admin <preset>`` command, or delete its file if ``services`` is empty.
+
+    Raises ``SettingsError`` if the file cannot be written.
+    """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     header = f"# Written by the command 'admin {preset}'. To change an option, set it in settings.yaml.\n"
     try:
@@ -287,13 +304,16 @@ def _format_name_hint(name: str, valid_names: Collection[str], prefix: str = "")
 
 
 def _get_origin_name(layer: SettingsLayer, name: str) -> str:
-    """Return the flag, variable or file from which a layer got a setting."""
+    """Return the name of the flag, environment variable or file that supplied a setting."""
     origins = {"flags": f"--{name.replace('_', '-')}", "environment": f"{ENVIRON_PREFIX}{name.upper()}"}
     return origins.get(layer.origin, layer.origin)
 
 
 def _merge_login(layers: Sequence[SettingsLayer]) -> tuple[dict[str, str], dict[str, str]]:
-    """Merge the logins of the layers, up to the first that sets the Keystone URL. Also return each value's origin."""
+    """Merge the Keystone credentials from the settings sources, and return them with the origin of each value.
+
+    Sources are merged in order of precedence, stopping after the first source that sets the Keystone endpoint.
+    """
     login: dict[str, str] = {}
     origins: dict[str, str] = {}
     for layer in layers:
@@ -306,7 +326,7 @@ def _merge_login(layers: Sequence[SettingsLayer]) -> tuple[dict[str, str], dict[
 
 
 def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...], Mapping[str, Mapping[str, Any]]]:
-    """Return the settings file's layer, if there is a file, and its ``services`` section."""
+    """Load the settings file, and return its settings and its ``services`` section. Both are empty without a file."""
     try:
         path = configured_path or (DEFAULT_FILE if DEFAULT_FILE.exists() else None)
     except PermissionError:
@@ -377,7 +397,10 @@ def _read_settings_file(path: Path) -> dict[str, Any]:
 
 
 def _describe_unknown_name(name: object, content: bytes) -> str:
-    """Return a misspelled name. Any other may be part of a password, so return where the first unknown key is."""
+    """Describe an unknown setting for an error message, either by name or by its position in the file.
+
+    The name is shown only if it resembles a valid setting, because any other name may be part of a password.
+    """
     if is_misspelling(name, _FILE_KEYS):
         return repr(name)
     root = compose_yaml(content)

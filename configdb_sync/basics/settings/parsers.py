@@ -28,9 +28,10 @@ Levels = tuple[tuple[str, str], ...]
 DEFAULT_LEVELS: Levels = (("nodes", "%{uid}"),)
 
 DEFAULT_PARALLEL = 8
-"""The number of nodes to process at once (U13).
+"""The default number of nodes to process concurrently (U13).
 
-Writing two files waits about 0.6 seconds for the node, in which the master can process about seven other large nodes.
+Writing two files to a node involves about 0.6 seconds of waiting. During this time, the master can process about seven
+other large nodes.
 """
 
 _URL_HINT = "use a URL like https://10.20.0.2:8083"
@@ -45,13 +46,13 @@ _URL_SETTING = re.compile(r"configdb|nailgun|.*_url", re.IGNORECASE)
 CLUSTERS_DIRECTORY = "/etc/fuel/cluster"
 """Fuel keeps one directory per environment here, on the nodes and on the master."""
 ENV_PLACEHOLDER = "<env>"
-"""Represents the environment's ID in ``writable``."""
+"""The placeholder for the environment ID in the ``writable`` setting."""
 ROLE_PLACEHOLDER = "<role>"
-"""Represents, in ``writable``, the name of a file that ``/etc/astute.yaml`` links to."""
+"""The placeholder in the ``writable`` setting for the name of a file that ``/etc/astute.yaml`` links to."""
 
 
 def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]) -> T:
-    """Parse a value. Raises a ``SettingsError`` that names its origin, the setting and the accepted values."""
+    """Parse a setting. If it is invalid, raise a ``SettingsError`` with its origin, name and accepted values."""
     try:
         return parser(value)
     except ValueError as error:
@@ -61,13 +62,13 @@ def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]
 
 
 def parse_optional_setting(origin: str, values: Mapping[str, Any], name: str, parser: Callable[[Any], T]) -> T | None:
-    """Like ``parse_setting`` for ``values[name]``, but return None if that is missing or empty."""
+    """Parse ``values[name]`` with ``parse_setting``, or return None if the value is missing or empty."""
     value = values.get(name)
     return None if is_empty(value) else parse_setting(origin, name, value, parser)
 
 
 def is_empty(value: Any) -> bool:
-    """Return whether a value counts as unset."""
+    """Return whether a value is None or a blank string, and is therefore treated as unset."""
     return value is None or (isinstance(value, str) and not value.strip())
 
 
@@ -107,7 +108,7 @@ def parse_url(value: Any) -> str:
         host, _ = parts.hostname, parts.port  # Reading the port validates it.
     except ValueError:
         raise ValueError(_URL_HINT) from None
-    if "@" in url:  # A password with a slash ends up in the path.
+    if "@" in url:  # Check the whole URL, because a password that contains a slash is parsed as part of the path.
         raise ValueError(f"{_URL_HINT}, without credentials, which have separate settings")
     has_invalid_characters = not url.isascii() or set(url) & set(' "<>\\^`{|}')
     if has_invalid_characters or parts.scheme not in {"http", "https"} or not host or "?" in url or "#" in url:
@@ -298,7 +299,7 @@ def _format_for_error(name: str, value: Any) -> str:
         not isinstance(value, str) or set(value) & set("@?#")
     )
     is_secret = is_secret_name(name) or may_have_credentials or name.endswith("database")
-    # A line that is indented by mistake, such as ``password:text``, continues the value above it.
+    # YAML appends an accidentally indented line, such as ``password:text``, to the value on the previous line.
     has_other_line = isinstance(value, str) and re.search(r"\s\S+[:=]\S", value) is not None
     if is_secret or has_other_line or not isinstance(value, (str, int, float)):
         return f"<{type(value).__name__}, not shown>"

@@ -84,21 +84,27 @@ class StateDirectory:
         return self.path / "services.json"
 
     def get_reader_cache_file(self, environment_id: int | None) -> Path:
-        """Return the path of the cached scan of an environment's manifests, or of the ``manifests`` setting's."""
+        """Return the path of the file that caches the scan of an environment's Puppet manifests.
+
+        If ``environment_id`` is None, return the cache file for the directory in the ``manifests`` setting.
+        """
         return self.path / ("readers.json" if environment_id is None else f"readers-{environment_id}.json")
 
     def get_option_cache_file(self, environment_id: int) -> Path:
-        """Return the path of the cached warnings about the names of an environment's service options."""
+        """Return the path of the file that caches an environment's warnings about service option names."""
         return self.path / f"options-{environment_id}.json"
 
     def create_kept_directory(self, now: datetime) -> Path:
-        """Create a directory for the unusable databases that a restore replaces (R8). Raises ``OSError``."""
+        """Create a directory in which a restore preserves the unusable databases that it replaces (R8).
+
+        Raises ``OSError`` if the directory cannot be created.
+        """
         path = Path(tempfile.mkdtemp(prefix=f"{_KEPT_PREFIX}{now:%Y%m%dT%H%M%S}-", dir=self.path))
         sync_directory(self.path)
         return path
 
     def list_kept_directories(self) -> list[Path]:
-        """Return the directories from ``create_kept_directory``. Only the operator deletes them."""
+        """Return the directories that hold databases replaced by a restore. They are never deleted automatically."""
         return sorted(self.path.glob(f"{_KEPT_PREFIX}*"))
 
 
@@ -165,7 +171,11 @@ def open_state(path: Path) -> StateDirectory:
 
 
 def _check_format(path: Path) -> None:
-    """Raise ``NewerFormatError`` for a newer layout, whose files would seem to be missing. Format 1 has no marker."""
+    """Raise ``NewerFormatError`` if the state directory uses a newer layout than this release supports.
+
+    Without this check, the files of a newer layout would appear to be missing. Format 1 does not have a ``format``
+    file.
+    """
     with contextlib.suppress(OSError, ValueError):
         version = int((path / _FORMAT_FILE_NAME).read_bytes())
         formats.STATE_DIRECTORY.check_version(version, f"the state directory {path}")
@@ -177,7 +187,12 @@ def _check_path_safety(path: Path) -> None:
 
 
 def read_secret(path: Path) -> bytes:
-    """Return a token or key of the state. Raises ``DamagedStateError`` if it is damaged, else ``StateError``."""
+    """Read a token or key file from the state directory.
+
+    Raises:
+        DamagedStateError: The content of the file is invalid.
+        StateError: The file is unreadable, or is accessible to other users.
+    """
     try:
         if stat.S_IMODE(path.stat().st_mode) & 0o077:
             raise StateError(f"{path} is accessible to other users", hint=f"chmod 0600 {path}")

@@ -103,12 +103,12 @@ def test_memo_is_bounded_and_keeps_what_is_in_use() -> None:
     computed_blocks: list[Any] = []
     memo: BlockMemo[None] = BlockMemo()
     shared_block = ["shared"]
-    for number in range(2 * blocks._MAX_REMEMBERED_KEYS):
+    for number in range(2 * blocks._MAX_CACHED_KEYS):
         memo.compute("nodes", computed_blocks.append, shared_block)
         memo.compute("nodes", computed_blocks.append, [number])
         memo.compute(number, computed_blocks.append, [number])
     assert computed_blocks.count(shared_block) == 1
-    assert len(memo._results) == blocks._MAX_REMEMBERED_KEYS
+    assert len(memo._results) == blocks._MAX_CACHED_KEYS
     assert len(memo._results["nodes"]) == blocks._MAX_RESULTS_PER_KEY
 
 

@@ -92,7 +92,7 @@ def test_repeated_entry_is_ignored() -> None:
         ("override/%{fqdn}", "a path with placeholders needs a name"),
         ("x=override/%{fqdn", "not closed"),
         ("x=%{hiera('y')}", "not a variable"),
-        ("p=plugins/*", "family cannot have a name"),
+        ("p=plugins/*", "ends in '*' cannot have a name"),
         ("a*b", "only as its last segment"),
         ("*/a", "only as its last segment"),
         ("a/*/*", "only as its last segment"),
@@ -125,7 +125,7 @@ def test_invalid_entry_is_reported_with_reason_and_syntax(entry: Json, reason: s
         apply_entries([entry], BASE)
     text = str(excinfo.value)
     assert ascii(entry)[:100] in text
-    assert 'an entry is a name, "name=path"' in text
+    assert 'write each entry as "name", "name=path"' in text
     assert len(text) < 500
 
 
