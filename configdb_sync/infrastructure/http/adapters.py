@@ -1,4 +1,4 @@
-"""Adapters for requests that enforce a total deadline, and that upgrade to TLS before sending secrets (RUN-05, U12).
+"""``requests`` adapters that enforce a total deadline and upgrade to TLS before sending secrets (RUN-05, U12).
 
 A socket timeout restarts with every byte received, so a server that sends bytes slowly could delay a call forever.
 These adapters limit each read, including the headers, to the time that remains for the whole call.
@@ -66,7 +66,8 @@ class _DeadlineConnection:
         super().putrequest(*args, **options)  # type: ignore[misc]
 
     def send(self, data: Any) -> None:
-        # The socket still has the connect timeout, or the remainder from the last response. A large body needs longer.
+        # Reset the socket timeout. It is still set to the connect timeout or to the time that was left for the previous
+        # response, which may be too short to send a large body.
         if self.sock is None:
             self.connect()
         if self.sock is not None:
@@ -81,7 +82,7 @@ class _DeadlineConnection:
 
 
 class DeadlineAdapter(HTTPAdapter):
-    """A requests adapter that fails a call ``total`` seconds after it was sent, whatever the server does.
+    """A ``requests`` adapter that aborts a call after ``total`` seconds, even if the server is still sending data.
 
     With ``ignore_hostname``, a trusted certificate is accepted even if it was issued for another host.
     """
@@ -125,14 +126,17 @@ _HARMLESS_HEADERS = frozenset({"accept", "accept-encoding", "cache-control", "co
 
 
 class UnsafeRedirectError(requests.exceptions.RequestException):
-    """An HTTP URL redirects to a different HTTPS URL. No secret was sent, and the message is safe to display."""
+    """An HTTP URL redirects to an HTTPS URL that cannot be followed safely, such as a URL on another host.
+
+    No secret was sent, and the error message is safe to display.
+    """
 
 
 class TlsRedirectAdapter(DeadlineAdapter):
-    """An adapter that switches to HTTPS if a plain HTTP URL redirects there.
+    """An adapter that switches to HTTPS if the server redirects plain HTTP requests to HTTPS.
 
-    It first probes each server without a body or secrets. If the response redirects to HTTPS on the same host, all
-    requests go there. If it redirects to another HTTPS URL, ``UnsafeRedirectError`` is raised.
+    The adapter first sends each server a probe request without a body or secrets. If the probe is redirected to HTTPS
+    on the same host, all requests use HTTPS. A redirect to any other HTTPS URL raises ``UnsafeRedirectError``.
     """
 
     def __init__(self, *args: Any, **options: Any) -> None:
@@ -165,7 +169,7 @@ def _split_origin(url: str) -> tuple[str, str]:
 
 
 def _differs_from_probe(request: requests.PreparedRequest) -> bool:
-    """Return whether a request has a method, body or headers that its probe lacks."""
+    """Return whether a request differs from the plain GET request that ``_build_probe`` creates for it."""
     return (
         request.method != "GET"
         or bool(request.body)
@@ -182,7 +186,8 @@ def _build_probe(request: requests.PreparedRequest) -> requests.PreparedRequest:
 def _find_https_origin(url: str, response: requests.Response) -> str | None:
     """Return the HTTPS origin that a response redirects to, or None. Raises ``UnsafeRedirectError``.
 
-    A 308 to another path is left to the caller, because tuning-box 0.1.0 uses it to resolve names.
+    A 308 redirect to another path is not an error, because tuning-box 0.1.0 uses such redirects to resolve names. The
+    caller handles them.
     """
     location = response.headers.get("Location", "")
     if response.status_code not in REDIRECT_STATUSES or not location:

@@ -1,6 +1,7 @@
-"""The transport over HTTP, with a deadline for each request (RUN-05).
+"""The HTTP transport, which enforces a deadline for each request (RUN-05).
 
-This is separate from ``transport`` because requests is slow to import, and not every command needs it.
+This module is separate from ``transport`` because the ``requests`` library is slow to import, and not every command
+needs it.
 """
 
 from __future__ import annotations

@@ -61,7 +61,7 @@ def decode(response: HttpResponse, loads: Callable[[bytes], Json] = jsonvalues.l
 
 
 def convert(body: Json, target_type: type[T]) -> T:
-    """Convert parsed JSON to a msgspec type. Raises a ``ValueError`` that names the expected type and the field."""
+    """Convert parsed JSON to a msgspec type. Raises ``ValueError`` with the invalid field and the expected type."""
     try:
         return msgspec.convert(body, target_type, str_keys=True)
     except msgspec.ValidationError as error:
@@ -71,7 +71,7 @@ def convert(body: Json, target_type: type[T]) -> T:
 
 
 def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:
-    """Return the server's error message in shortened form, or an empty string if it has no useful one.
+    """Return the server's error message, shortened, or an empty string if the response has no useful message.
 
     The server may echo the request, so words that occur in ``secrets`` (the request body) or in ``token`` are masked.
     """
@@ -103,7 +103,7 @@ def _find_error_message(body: Json) -> str:
 
 
 def _join_leaf_values(body: bytes) -> str:
-    """Return the leaves of a JSON body, one per line. Keys are left out, because they are not secret."""
+    """Return the scalar values in a JSON body, one per line. Keys are omitted because they are not secret."""
     text = body.decode("utf-8", "replace")
     try:
         return "\n".join(str(leaf) for leaf in _iter_leaf_values(json.loads(text)))

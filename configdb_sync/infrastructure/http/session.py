@@ -66,9 +66,13 @@ class ApiCall:
 class RetryPolicy:
     """Exponential backoff with jitter. All times are in seconds.
 
-    ``attempts`` includes the first one. The delay doubles from ``initial_delay`` to ``max_delay``, and half of it is
-    random. A ``Retry-After`` above ``max_retry_after`` ends the retries, and no attempt starts later than
-    ``max_elapsed`` after the first.
+    Attributes:
+        attempts: The maximum number of attempts, including the first attempt.
+        initial_delay: The delay before the first retry. The delay doubles with each retry, and is randomly shortened by
+            up to half.
+        max_delay: The limit at which the delay stops doubling.
+        max_retry_after: The longest ``Retry-After`` to wait for. If the server requests more, the call fails.
+        max_elapsed: The latest time at which a retry may start, measured from the first attempt.
     """
 
     attempts: int = 6
@@ -117,7 +121,10 @@ def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
 
 
 def may_have_taken_effect(status: int | None) -> bool:
-    """Return whether a failed request may have taken effect: a lost connection or a gateway error (RUN-07)."""
+    """Return whether the server may have processed a failed request (RUN-07).
+
+    This is possible after a lost connection (``status`` is None) or a gateway error.
+    """
     return status in {None, 502, 504}
 
 
@@ -145,8 +152,8 @@ class ApiSession:
     """Sends API calls over one transport. Thread-safe.
 
     Args:
-        load_login: Supplies tokens if ``token`` is None and the server asks for a Keystone token. Other servers never
-            receive one.
+        load_keystone_session: Returns a source of Keystone tokens. It is called only if ``token`` is None and the
+            server requests Keystone authentication, so other servers never receive a Keystone token.
         write_headers: Added to all requests except GET and HEAD.
         resolve_redirect: Takes the request path and the ``Location`` of a 308. Returns the path to follow, or None.
     """
@@ -157,7 +164,7 @@ class ApiSession:
         peer: urls.Peer,
         token: TokenSource | None = None,
         *,
-        load_login: Callable[[], TokenSource] | None = None,
+        load_keystone_session: Callable[[], TokenSource] | None = None,
         write_headers: Mapping[str, str] | None = None,
         resolve_redirect: Callable[[str, str], str | None] = lambda _path, _location: None,
         policy: RetryPolicy | None = None,
@@ -166,7 +173,7 @@ class ApiSession:
         self._transport = transport
         self._peer = peer
         self._token_source = token
-        self._load_login = load_login
+        self._load_keystone_session = load_keystone_session
         self._write_headers = {"Content-Type": "application/json", **(write_headers or {})}
         self._resolve_redirect = resolve_redirect
         self._policy = policy or RetryPolicy()
@@ -182,7 +189,7 @@ class ApiSession:
         self._transport.close()
 
     def call(self, call: ApiCall) -> HttpResponse:
-        """Send a call, retrying as it permits, and return a response with a 2xx or accepted status.
+        """Send a call, retrying if it is safe, and return a response whose status is 2xx or in ``call.accept``.
 
         If an attempt fails but ``call.is_applied`` returns true, the result is an empty 204. Raises ``AccessError``,
         ``NotFoundError``, ``ConflictError``, ``PreconditionError``, ``RequestRejectedError``,
@@ -217,7 +224,8 @@ class ApiSession:
                 retry_on_conflict=call.retry_on_conflict,
             )
             if delay is None or not (call.idempotent or (call.creates and not is_outcome_unknown)):
-                # `error` itself would form a cycle with this frame, and keep the callers' data alive.
+                # Raising `error` itself would create a reference cycle with this frame, and keep the callers' data in
+                # memory.
                 raise error.detach() from error.__cause__
             _LOG.info("%s; starting attempt %d in %.1f s", error, attempt + 1, delay)
             self._timing.sleep(delay)
@@ -240,12 +248,12 @@ class ApiSession:
         return f"{call.method} {self.base_url}{urls.redact_url(call.path)}"
 
     def _send_authenticated(self, call: ApiCall) -> tuple[HttpResponse, str | None]:
-        """Return the response and the token that was used. A rejected token is renewed once (RUN-06)."""
+        """Send a call, and return the response and the token that was used. A rejected token is renewed once."""
         if self._token_source is None:
             response = self._send_following_redirects(call, None)
-            if self._load_login is None or response.status != 401 or get_auth_scheme(response) != "keystone":
+            if self._load_keystone_session is None or response.status != 401 or get_auth_scheme(response) != "keystone":
                 return response, None
-            self._token_source = self._load_login()
+            self._token_source = self._load_keystone_session()
         token = self._token_source.get_token()
         response = self._send_following_redirects(call, token)
         if response.status != 401:
@@ -307,7 +315,7 @@ class ApiSession:
         error_class: type[errors.ConfigDBError] = errors.UnexpectedResponseError
         hint: str | None = "redirects are not followed; check the URL"
         if status == 401:
-            error_class, hint = errors.AccessError, self._peer.login_hint
+            error_class, hint = errors.AccessError, self._peer.credentials_hint
             if token is not None:
                 hint = "the token was rejected and could not be renewed"
         elif status in _ERRORS_BY_STATUS:
@@ -334,7 +342,7 @@ _POSSIBLY_CREATED_ERRORS = (errors.ConflictError, errors.UnavailableError)
 
 
 def _was_call_applied(call: ApiCall, error: errors.ConfigDBError) -> bool:
-    """Return whether a failed call took effect anyway. Raises the call's ``error`` if that cannot be checked."""
+    """Return whether a failed call took effect anyway. If the check itself fails, raise the original ``error``."""
     if call.is_applied is None:
         return False
     try:

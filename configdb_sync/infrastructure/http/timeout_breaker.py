@@ -1,4 +1,4 @@
-"""Stop sending requests to a server that has let one time out (F8)."""
+"""A circuit breaker that stops sending requests to a server after the first timeout (F8)."""
 
 from __future__ import annotations
 
@@ -13,12 +13,13 @@ from configdb_sync.infrastructure.http.transport import HttpRequest, HttpRespons
 
 @dataclass(frozen=True)
 class TimeoutBreaker:
-    """A ``Transport`` that sends nothing once the server is known to hang.
+    """A ``Transport`` wrapper that fails immediately if an earlier request has timed out.
 
     Attributes:
-        has_timed_out: Is set by the first timeout. All transports that share it then stop.
-        timeout: The seconds that a request must have waited in vain. A server that is restarting or merely busy also
-            fails requests, but sooner, and is worth asking again.
+        has_timed_out: An event that is set on the first timeout. All transports that share the event then stop sending
+            requests.
+        timeout: The number of seconds after which a failed request is treated as a timeout. Quicker failures are
+            typical of a restarting or busy server, and do not prevent further requests.
     """
 
     transport: Transport
@@ -32,9 +33,9 @@ class TimeoutBreaker:
         return self.transport.base_url
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        """See ``Transport.send``. After a timeout, this raises ``UnavailableError``, which no session retries."""
+        """See ``Transport.send``. After a timeout, this raises ``UnavailableError``, which is never retried."""
         if self.has_timed_out.is_set():
-            raise UnavailableError(f"a request to {self.base_url} has timed out, so this run does not ask it again")
+            raise UnavailableError(f"a request to {self.base_url} has timed out, so this run skips further requests")
         started_at = self.monotonic()
         try:
             response = self.transport.send(request)
@@ -42,7 +43,7 @@ class TimeoutBreaker:
             if self.monotonic() - started_at >= self.timeout:
                 self.has_timed_out.set()
             raise
-        # The web server in front of the application may give up before we do.
+        # The reverse proxy may time out before this client does.
         if response.status == HTTPStatus.GATEWAY_TIMEOUT:
             self.has_timed_out.set()
         return response

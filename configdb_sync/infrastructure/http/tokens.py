@@ -20,7 +20,7 @@ class TokenSource(Protocol):
         """Return the current token. Raises ``AccessError`` or ``UnavailableError`` if none can be obtained."""
 
     def renew(self, rejected_token: str) -> str | None:
-        """Return a token other than ``rejected_token``, or None if there is none."""
+        """Return a replacement for ``rejected_token``, or None if no other token is available."""
 
 
 class FixedToken:
@@ -34,12 +34,12 @@ class FixedToken:
         return self._token
 
     def renew(self, rejected_token: str) -> str | None:
-        """Return the token unless it is the one that was rejected."""
+        """Return the fixed token, or None if it equals ``rejected_token``."""
         return self._token if rejected_token != self._token else None
 
 
 class RenewableToken:
-    """Fetches a token on first use, and again only after it is rejected. One thread fetches for all."""
+    """A token that is fetched on first use, and again after it is rejected. All threads share the token."""
 
     def __init__(self, fetch: Callable[[], str]) -> None:
         self._fetch = fetch
@@ -67,7 +67,10 @@ def from_file(path: Path) -> RenewableToken:
 
 
 def validate_token(token: str, label: str) -> str:
-    """Strip a token and check that it is a valid header value. ``label`` names it in the ``SettingsError``."""
+    """Strip whitespace from a token and check that it is a valid header value.
+
+    Raises ``SettingsError``, whose message refers to the token as ``label``.
+    """
     token = token.strip()
     if not token or len(token) > _MAX_TOKEN_LENGTH or not token.isascii() or not token.isprintable() or " " in token:
         raise SettingsError(

@@ -61,7 +61,10 @@ WSGIApplication = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]
 
 
 class InProcessTransport:
-    """Calls a WSGI application in the caller's thread. ``close`` calls ``shutdown``."""
+    """A transport that calls a WSGI application directly, in the caller's thread.
+
+    The optional ``shutdown`` callback runs when the transport is closed.
+    """
 
     def __init__(self, application: WSGIApplication, shutdown: Callable[[], None] | None = None) -> None:
         self._application = application

@@ -20,7 +20,7 @@ class Trust:
 
 
 def is_server_certificate(path: Path) -> bool:
-    """Return whether a PEM file holds exactly one certificate, which cannot sign others. False if it is unreadable."""
+    """Return whether a PEM file contains only a single non-CA certificate. Return False for an unreadable file."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
         context.load_verify_locations(path)

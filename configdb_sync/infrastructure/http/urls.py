@@ -16,12 +16,12 @@ _LOOPBACK = re.compile(r"localhost|127(\.\d{1,3}){3}|::1", re.IGNORECASE)
 
 @dataclass(frozen=True)
 class Peer:
-    """How messages name a server, and which settings they refer the user to."""
+    """A description of a remote server for error messages: its name, and hints on how to configure it."""
 
     name: str
     example_url: str
     """A sample URL for hints."""
-    login_hint: str
+    credentials_hint: str
     """A hint that explains how to provide credentials."""
     ca_option: str
     """The option that sets the CA file."""
@@ -37,8 +37,9 @@ class Peer:
             host, _ = parts.hostname, parts.port  # reading the port validates it
         except ValueError:
             raise SettingsError(f"the {self.name} URL cannot be parsed", hint=hint) from None
-        if "@" in text:  # If the password has a slash, urlsplit takes it for a port and a path.
-            raise SettingsError(f"the {self.name} URL must not contain credentials", hint=self.login_hint)
+        # Search the whole string, because urlsplit misreads a password that contains a slash as a port and a path.
+        if "@" in text:
+            raise SettingsError(f"the {self.name} URL must not contain credentials", hint=self.credentials_hint)
         if parts.scheme not in {"http", "https"} or not host or parts.query or parts.fragment:
             raise SettingsError(f"{redact_url(text)!r} is not a valid {self.name} URL", hint=hint)
         return urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", ""))
@@ -71,15 +72,16 @@ def redact_url(url: str) -> str:
 
 
 def add_cache_buster(url: str) -> str:
-    """Return a URL with a unique parameter, so that no cache can respond to it (R8).
+    """Add a unique query parameter to a URL, so that the response cannot come from a cache (R8).
 
-    Headers are not enough: tuning-box and Nailgun do not forbid caching, and nginx ignores those of the request.
+    ``Cache-Control`` headers are not enough. tuning-box and Nailgun do not forbid caching in their responses, and nginx
+    ignores the header in requests.
     """
     return f"{url}{'&' if '?' in url else '?'}_={secrets.token_hex(8)}"
 
 
 def strip_cache_buster(url: str) -> str:
-    """Reverse ``add_cache_buster``. Any other URL is returned unchanged."""
+    """Remove the query parameter that ``add_cache_buster`` adds, if the URL contains it."""
     return _CACHE_BUSTER.sub("", url)
 
 

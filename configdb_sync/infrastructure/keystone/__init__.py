@@ -1,1 +1,1 @@
-"""Keystone login, service catalog lookup and registration of ConfigDB, built on keystoneauth1."""
+"""Keystone authentication, service catalog lookup and registration of ConfigDB, built on keystoneauth1."""

@@ -35,10 +35,10 @@ from configdb_sync.infrastructure.keystone import clouds
 T = TypeVar("T")
 
 _LOG = logging.getLogger(__name__)
-_LOGIN_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
+_CREDENTIALS_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
 _AUTH_URL_HINT = "check OS_AUTH_URL; it should look like http://<master>:5000/v3 or https://<master>:8443/keystone/v3"
 _DOMAIN_HINT = f"on a Fuel master, set the domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
-_CLIENT_HINT = f"unless you have configured a login, they come from {clouds.FUEL_CLIENT_FILE}"
+_CLIENT_HINT = f"unless you have configured credentials, they are read from {clouds.FUEL_CLIENT_FILE}"
 _DEFAULT_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
 _SCOPE_OPTIONS = frozenset({"project_id", "project_name", "tenant_id"})
 _VERSION_SUFFIX = re.compile(r"/v\d+(\.\d+)?\Z")
@@ -52,12 +52,16 @@ _UNAVAILABLE_ERRORS = (
 
 
 @dataclass(frozen=True)
-class Login:
-    """A Keystone login that provides tokens.
+class KeystoneSession:
+    """A Keystone session that provides tokens and reads the service catalog.
 
-    keystoneauth1 renews tokens that are about to expire; ``renew`` replaces one that a server rejected (RUN-06).
-    ``display_url`` is the auth URL without credentials. ``unscoped`` is the same login without its project, if it has
-    one.
+    keystoneauth1 automatically renews a token that is about to expire. ``renew`` replaces a token that a server has
+    rejected (RUN-06).
+
+    Attributes:
+        display_url: The auth URL without credentials, for use in messages.
+        unscoped: An auth plugin with the same credentials but no project, which is used to diagnose authentication
+            failures. None if no project is configured.
     """
 
     cloud: clouds.Cloud
@@ -73,7 +77,7 @@ class Login:
         return self.call_translating_errors(lambda: str(self.plugin.get_token(self.connection)))
 
     def renew(self, rejected_token: str) -> str | None:
-        """Return a replacement for a rejected token, or None. Concurrent callers share one new login."""
+        """Return a replacement for a rejected token, or None. Concurrent callers share the same new token."""
         with self._lock:
             if self.get_token() == rejected_token:
                 self.plugin.invalidate()
@@ -83,7 +87,7 @@ class Login:
     def revoke(self, token: str) -> None:
         """Revoke a token through the v3 API, authenticating with that token.
 
-        Raises ``UnavailableError`` or ``ConfigDBError``, also if the token is no longer valid.
+        Raises ``UnavailableError`` or ``ConfigDBError`` on failure. Revoking an invalid token also fails.
         """
         url = f"{_VERSION_SUFFIX.sub('', self.cloud.auth['auth_url'].rstrip('/'))}/v3/auth/tokens"
         headers = {"X-Auth-Token": token, "X-Subject-Token": token}
@@ -119,22 +123,22 @@ class Login:
         return descriptions
 
     def call_translating_errors(self, request: Callable[[], T]) -> T:
-        """Call ``request`` and translate keystoneauth's exceptions to ours."""
+        """Call ``request`` and translate keystoneauth's exceptions to configdb-sync errors."""
         try:
             return request()
         except (exceptions.Unauthorized, exceptions.Forbidden) as error:
-            raise self._build_rejected_login_error(error) from None
+            raise self._build_authentication_error(error) from None
         except exceptions.ClientException as error:
             raise _translate_error(self.display_url, error) from None
         except (TypeError, ValueError, KeyError, AttributeError, IndexError):
             # keystoneauth raises these when it gets JSON that did not come from Keystone.
             raise _build_not_keystone_error(self.display_url, "the response has an unexpected format") from None
 
-    def _build_rejected_login_error(self, error: exceptions.HttpError) -> AccessError:
-        """Return an error that explains a rejected login as precisely as possible.
+    def _build_authentication_error(self, error: exceptions.HttpError) -> AccessError:
+        """Return an error that explains an authentication failure as precisely as possible.
 
-        Keystone does not reveal whether the user, password or project is wrong. If a login without the project
-        succeeds, the project is at fault.
+        Keystone does not reveal whether the user, password or project is wrong. This method therefore authenticates
+        again without the project. If that attempt succeeds, the project caused the failure.
         """
         auth = self.cloud.auth
         user = auth.get("username") or auth.get("user_id") or auth.get("application_credential_id")
@@ -146,7 +150,7 @@ class Login:
             project = f"{project} in {self.cloud.project_domain}"
         detail = _format_server_detail(error, auth)
         if not self.cloud.auth_type.endswith("password"):
-            return AccessError(f"{message}{detail}", hint=_LOGIN_HINT)
+            return AccessError(f"{message}{detail}", hint=_CREDENTIALS_HINT)
         if not self._can_log_in_unscoped():
             is_master = self.cloud.user_domain.value == clouds.MASTER_DOMAIN
             return AccessError(
@@ -168,7 +172,7 @@ class Login:
             return False
 
 
-def read_login(
+def create_keystone_session(
     environ: Mapping[str, str],
     *,
     limits: TransferLimits = _DEFAULT_LIMITS,
@@ -176,11 +180,17 @@ def read_login(
     default_ca: Path | None = None,
     ignore_hostname: bool = False,
     insecure: bool = False,
-) -> Login:
-    """Return the login described by ``OS_*`` variables or ``clouds.yaml``, without contacting Keystone.
+) -> KeystoneSession:
+    """Create a Keystone session from the ``OS_*`` variables or ``clouds.yaml``, without contacting Keystone.
 
-    ``ca_file`` overrides their CA file, and ``default_ca`` applies if they have none. ``ignore_hostname`` means that
-    ``default_ca`` is the server's own certificate, so the host name is not checked. Raises ``SettingsError``.
+    Args:
+        ca_file: A CA file that takes precedence over the CA file in the variables or ``clouds.yaml``.
+        default_ca: The CA file to use if no other CA file is configured.
+        ignore_hostname: Whether to skip the host name check when ``default_ca`` is used, because that file is the
+            server's own certificate.
+
+    Raises:
+        SettingsError: The credentials are incomplete or invalid, or the CA file does not exist.
     """
     cloud = clouds.read(environ)
     ca_path = ca_file or cloud.ca_file
@@ -206,7 +216,7 @@ def read_login(
         redirect=False,
     )
     unscoped_auth = {name: value for name, value in cloud.auth.items() if name not in _SCOPE_OPTIONS}
-    return Login(
+    return KeystoneSession(
         cloud,
         _load_plugin(cloud),
         connection,
@@ -234,16 +244,19 @@ def _load_plugin(cloud: clouds.Cloud) -> BaseIdentityPlugin:
             missing_options = [] if options.get("username") or options.get("user_id") else ["username"]
             missing_options += [] if options.get("password") else ["password"]
             if missing_options:
-                raise SettingsError(f"the Keystone login is missing {' and '.join(missing_options)}", hint=_LOGIN_HINT)
+                raise SettingsError(
+                    f"the Keystone credentials are missing {' and '.join(missing_options)}", hint=_CREDENTIALS_HINT
+                )
         plugin = loader.load_from_options(**options)
     except exceptions.NoMatchingPlugin:
         raise SettingsError(f"unknown auth type {cloud.auth_type!r}", hint="set OS_AUTH_TYPE=password") from None
     except exceptions.MissingRequiredOptions as error:
         names = ", ".join(option.dest for option in error.options)
-        raise SettingsError(f"the Keystone login is missing {names}", hint=_LOGIN_HINT) from None
+        raise SettingsError(f"the Keystone credentials are missing {names}", hint=_CREDENTIALS_HINT) from None
     if not isinstance(plugin, BaseIdentityPlugin):
         raise SettingsError(
-            f"auth type {cloud.auth_type!r} has no catalog", hint="use --configdb URL with a token file"
+            f"auth type {cloud.auth_type!r} has no service catalog in which to look up ConfigDB",
+            hint="use --configdb URL with a token file",
         )
     return plugin
 
@@ -257,11 +270,11 @@ def build_discovery_url(url: str) -> str:
 
 
 def choose_version_url(configured_url: str, reported_url: str, version: tuple[int, ...]) -> str:
-    """Return the URL of an API version, given the configured URL and the one that Keystone reports.
+    """Return the URL of an API version, given the configured URL and the URL that Keystone reports.
 
     The reported URL is only trusted if it stays on the same server and path, or upgrades to HTTPS on the same host.
     Behind a proxy, Keystone reports its internal address: on a Fuel master, ``https://<master>:8443/keystone`` reports
-    ``http://<master>:5000``. Following that would bypass TLS and send the password in clear text.
+    ``http://<master>:5000``. Using that URL would bypass TLS and send the password in clear text.
     """
     configured_parts = urlsplit(configured_url)
     try:
@@ -309,7 +322,7 @@ _PINNED_PLUGINS: dict[type[Any], type[BaseIdentityPlugin]] = {generic.Password: 
 
 
 def _pin_loader_to_auth_url(loader: Any) -> Any:
-    """Return a plugin loader whose plugin stays on the configured URL, instead of the one that Keystone reports."""
+    """Return a loader for an auth plugin that uses the configured URL instead of the URL that Keystone reports."""
     pinned_class = _PINNED_PLUGINS.get(loader.plugin_class)
     return loader if pinned_class is None else type("Loader", (type(loader),), {"plugin_class": pinned_class})()
 
@@ -327,7 +340,7 @@ def _format_server_detail(error: exceptions.HttpError, auth: Mapping[str, str]) 
 def _translate_error(url: str, error: exceptions.ClientException) -> UnavailableError | UnexpectedResponseError:
     """Translate a keystoneauth exception other than an authentication failure."""
     if isinstance(error, exceptions.DiscoveryFailure) and isinstance(error.__context__, exceptions.ClientException):
-        # keystoneauth discovers the versions first. The cause of that failure is the real error.
+        # keystoneauth starts with version discovery, and wraps its errors. Report the underlying error.
         cause = error.__context__
         return (
             _build_not_keystone_error(url, "the response does not list any API versions")
@@ -343,7 +356,7 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
         )
     message, hint = f"Keystone {url} cannot be used: {type(error).__name__}", "check OS_AUTH_URL"
     if isinstance(error, exceptions.DiscoveryFailure):
-        message = f"Keystone {url} offers no version of the API that supports this login"
+        message = f"Keystone {url} offers no version of the API that supports these credentials"
         hint = "check OS_AUTH_URL; with v2.0, the only domain variables allowed are OS_DEFAULT_DOMAIN_*"
     elif isinstance(original_error := getattr(error, "original", None), UnsafeRedirectError):
         message, hint = f"Keystone {url}: {original_error}", "use Keystone's direct https URL"
@@ -358,7 +371,7 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
 def _is_non_keystone_response(error: exceptions.ClientException) -> bool:
     """Return whether the response came from a server that is not Keystone.
 
-    keystoneauth raises ``MissingAuthPlugin`` if a server requires a login to list its versions.
+    keystoneauth raises ``MissingAuthPlugin`` if a server requires authentication to list its versions.
     """
     error_types = (
         exceptions.DiscoveryFailure,

@@ -20,7 +20,7 @@ MASTER_DOMAIN = "fuel"
 """The name of the domain that holds a Fuel master's users and projects. Its ID is random."""
 
 FUEL_CLIENT_FILE = "~root/.config/fuel/fuel_client.yaml"
-"""Where a Fuel master keeps the login of the ``fuel`` command. Fuel does not update it when the password changes."""
+"""The file with the ``fuel`` client's credentials on a master. Fuel does not update it when the password changes."""
 
 _NON_AUTH_OPTIONS = frozenset(
     {
@@ -52,7 +52,7 @@ _DEFAULT_DOMAIN = Domain("id", "default")
 
 @dataclass(frozen=True)
 class Cloud:
-    """The parameters of a Keystone login. ``auth`` holds the auth plugin's options, including secrets."""
+    """Keystone credentials and connection settings. ``auth`` holds the auth plugin's options, including secrets."""
 
     auth_type: str
     auth: Mapping[str, str] = field(repr=False)
@@ -63,7 +63,7 @@ class Cloud:
 
     @property
     def user_domain(self) -> Domain:
-        """The user's domain. A login that names only one domain uses it for both user and project."""
+        """The user's domain. If only one domain is configured, it applies to both the user and the project."""
         return self.find_domain("user", "default", "project") or _DEFAULT_DOMAIN
 
     @property
@@ -93,14 +93,15 @@ class Cloud:
 
 
 def get_master_defaults(environ: Mapping[str, str], master_hosts: Collection[str]) -> dict[str, str]:
-    """Return the ``OS_*`` variables to add to a login so that it works on a Fuel master (U5, F6).
+    """Return the additional ``OS_*`` variables that are needed to authenticate on a Fuel master (U5, F6).
 
-    The result is empty if the login names a domain, or if its Keystone is not on one of ``master_hosts``.
+    The result is empty if the credentials already specify a domain, or if the auth URL does not point to one of
+    ``master_hosts``.
     """
     try:
         cloud = read(environ)
     except SettingsError:
-        # Many commands never log in. Those that do report the error then.
+        # Many commands do not need Keystone. The others report the error when they authenticate.
         return {}
     if cloud.find_domain("user", "project", "default") or get_host(cloud.auth["auth_url"]) not in master_hosts:
         return {}
@@ -108,7 +109,7 @@ def get_master_defaults(environ: Mapping[str, str], master_hosts: Collection[str
 
 
 def read(environ: Mapping[str, str]) -> Cloud:
-    """Return the login described by the environment. Variables take precedence over ``clouds.yaml``.
+    """Read Keystone credentials from ``OS_*`` variables and ``clouds.yaml``. The variables take precedence.
 
     ``OS_CLOUD`` selects an entry of ``clouds.yaml``, which is searched for in ``OS_CLIENT_CONFIG_FILE``, the working
     directory, ``~/.config/openstack`` and ``/etc/openstack``. A ``secure.yaml`` next to it is merged in. Raises
@@ -205,7 +206,8 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
             hint="set OS_CLIENT_CONFIG_FILE to the path of your clouds.yaml",
         )
     if not has_trusted_owner(path.stat()):
-        # Anyone may own the working directory, and whoever writes this file chooses which server receives the password.
+        # The file may be in a working directory that another user controls. That user could change the auth URL to
+        # capture the password.
         raise SettingsError(f"{path} belongs to another user", hint="set OS_CLIENT_CONFIG_FILE to a file that you own")
     return path
 

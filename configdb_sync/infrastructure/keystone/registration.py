@@ -12,7 +12,7 @@ from keystoneauth1.plugin import AUTH_INTERFACE
 
 from configdb_sync.errors import AccessError, SettingsError, UnexpectedResponseError
 from configdb_sync.infrastructure.http import urls
-from configdb_sync.infrastructure.keystone.authentication import Login, choose_version_url
+from configdb_sync.infrastructure.keystone.authentication import KeystoneSession, choose_version_url
 from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE, Domain
 
 KeystoneObject = Mapping[str, Any]
@@ -26,9 +26,12 @@ _AUTH_URL_HINT = "check OS_AUTH_URL"
 class Registration:
     """The resources that should exist in Keystone.
 
-    Without ``user``, no user is created or changed. ``region`` defaults to the only region. ``new_password`` allows
-    changing the password of an existing user. ``domain`` is the name of the domain of the user and the project, and
-    defaults to that of the logged-in administrator.
+    Attributes:
+        region: The region of the endpoints. It may be omitted if Keystone has only one region.
+        user: The name of the service user. If None, no user is created or changed.
+        new_password: Whether the password of an existing user may be changed.
+        domain: The name of the domain that contains the user and the project. Defaults to the domain of the
+            authenticated administrator.
     """
 
     url: str
@@ -51,17 +54,17 @@ class RegistrationStep:
     action: str | None = None
 
 
-def register(login: Login, registration: Registration) -> Iterator[RegistrationStep]:
+def register(keystone: KeystoneSession, registration: Registration) -> Iterator[RegistrationStep]:
     """Create or update the resources, yielding a step for each. All lookups happen before the first change.
 
     Raises ``SettingsError``, ``AccessError``, ``NotFoundError``, ``UnavailableError`` or ``UnexpectedResponseError``.
     """
-    api = KeystoneApi(login)
+    api = KeystoneApi(keystone)
     region = _choose_region(api, registration.region)
     service = _find_service(api, registration.service)
     endpoints = {interface: _find_endpoint(api, service, interface, region) for interface in registration.interfaces}
     if registration.user is not None:
-        domain = login.cloud.user_domain if registration.domain is None else Domain("name", registration.domain)
+        domain = keystone.cloud.user_domain if registration.domain is None else Domain("name", registration.domain)
         domain_id = domain.value if domain.attribute == "id" else _get_by_name(api, "domain", domain.value)["id"]
         yield from _register_user(api, registration, registration.user, domain_id)
     action = None
@@ -73,7 +76,7 @@ def register(login: Login, registration: Registration) -> Iterator[RegistrationS
         action = "enabled"
     description = f"service {service.get('name')} of type {SERVICE_TYPE}"
     if registration.service not in {service.get("name"), Registration.service}:
-        description += f" (it keeps its name; to call it {registration.service}, use `openstack service set --name`)"
+        description += f" (not renamed; to rename it to {registration.service}, use `openstack service set --name`)"
     yield RegistrationStep(description, action)
     url = registration.url
     for interface, endpoint in endpoints.items():
@@ -92,17 +95,23 @@ def register(login: Login, registration: Registration) -> Iterator[RegistrationS
         yield RegistrationStep(f"{interface} endpoint {url} in {region}", action)
 
 
-def list_endpoint_urls(login: Login) -> set[str]:
-    """Return the URLs that ``register`` would replace in the login's region. Raises the same errors."""
-    api = KeystoneApi(login)
-    region, service = _choose_region(api, login.cloud.region), _find_service(api, Registration.service)
+def list_endpoint_urls(keystone: KeystoneSession) -> set[str]:
+    """Return the ConfigDB endpoint URLs that are currently registered in the configured region.
+
+    ``register`` would replace these URLs. This function raises the same errors as ``register``.
+    """
+    api = KeystoneApi(keystone)
+    region, service = _choose_region(api, keystone.cloud.region), _find_service(api, Registration.service)
     endpoints = (_find_endpoint(api, service, interface, region) for interface in INTERFACES)
     return {str(endpoint.get("url")) for endpoint in endpoints if endpoint is not None}
 
 
-def unregister(login: Login, endpoint_urls: Collection[str]) -> None:
-    """Delete ConfigDB's endpoints with these URLs, and their service if it has no others. Raises like ``register``."""
-    api = KeystoneApi(login)
+def unregister(keystone: KeystoneSession, endpoint_urls: Collection[str]) -> None:
+    """Delete the ConfigDB endpoints with the given URLs, and also their service if it has no other endpoints.
+
+    Raises the same errors as ``register``.
+    """
+    api = KeystoneApi(keystone)
     for service in api.search("services", type=SERVICE_TYPE):
         endpoints = api.search("endpoints", service_id=str(service["id"]))
         own_endpoints = [endpoint for endpoint in endpoints if endpoint.get("url") in endpoint_urls]
@@ -167,7 +176,7 @@ def _choose_region(api: KeystoneApi, requested_id: str | None) -> str:
 
 
 def _find_service(api: KeystoneApi, name: str) -> KeystoneObject | None:
-    """Return ConfigDB's service. Clients look it up by type, so one with another name is reused."""
+    """Find ConfigDB's service in Keystone. Its name may differ from ``name``, because clients look it up by type."""
     services = api.search("services", type=SERVICE_TYPE)
     exact_matches = [service for service in services if service.get("name") == name]
     return _get_one_or_none(api, f"services of type {SERVICE_TYPE}", exact_matches or services)
@@ -212,9 +221,9 @@ class KeystoneApi:
     response body, which may echo a password.
     """
 
-    def __init__(self, login: Login) -> None:
-        self._login = login
-        self.display_url = login.display_url
+    def __init__(self, keystone: KeystoneSession) -> None:
+        self._keystone = keystone
+        self.display_url = keystone.display_url
         self._base_url = self._discover_v3_url()
 
     def search(self, collection: str, *, parent: str = "", **filters: str) -> list[KeystoneObject]:
@@ -251,7 +260,7 @@ class KeystoneApi:
     def grant_role(self, project: KeystoneObject, user: KeystoneObject, role: KeystoneObject) -> bool:
         """Grant a user a role on a project. Return False if the user already has it."""
         user_path = f"/projects/{project['id']}/users/{user['id']}"
-        # Keystone's own check is a HEAD request, which the master's nginx refuses.
+        # List the roles instead of using Keystone's HEAD check, because nginx on the master rejects HEAD requests.
         if any(granted_role["id"] == role["id"] for granted_role in self.search("roles", parent=user_path)):
             return False
         self._request("PUT", f"{user_path}/roles/{role['id']}")
@@ -263,20 +272,20 @@ class KeystoneApi:
 
         def try_login() -> bool:
             try:
-                plugin.get_access(self._login.connection)
+                plugin.get_access(self._keystone.connection)
             except Unauthorized:
                 return False
             return True
 
-        return self._login.call_translating_errors(try_login)
+        return self._keystone.call_translating_errors(try_login)
 
     def _discover_v3_url(self) -> str:
-        login = self._login
-        login.get_token()
+        keystone = self._keystone
+        keystone.get_token()
         try:
-            url = login.call_translating_errors(
-                lambda: login.plugin.get_endpoint(
-                    login.connection,
+            url = keystone.call_translating_errors(
+                lambda: keystone.plugin.get_endpoint(
+                    keystone.connection,
                     interface=AUTH_INTERFACE,  # type: ignore[arg-type]  # a sentinel that selects the auth URL
                     service_type="identity",
                     version="3",
@@ -286,18 +295,18 @@ class KeystoneApi:
             url = None
         if not url:
             raise UnexpectedResponseError(f"Keystone {self.display_url} does not offer API v3", hint=_AUTH_URL_HINT)
-        return choose_version_url(login.cloud.auth["auth_url"], str(url), (3,)).rstrip("/")
+        return choose_version_url(keystone.cloud.auth["auth_url"], str(url), (3,)).rstrip("/")
 
     def _request(self, method: str, path: str, body: Any = None, *, params: Mapping[str, str] | None = None) -> Any:
         """Send a request and return the decoded JSON response, or None if it has no body."""
-        login = self._login
-        response = login.call_translating_errors(
-            lambda: login.connection.request(
+        keystone = self._keystone
+        response = keystone.call_translating_errors(
+            lambda: keystone.connection.request(
                 self._base_url + path,
                 method,
                 json=body,
                 params=dict(params or {}),
-                auth=login.plugin,
+                auth=keystone.plugin,
                 raise_exc=False,
                 headers={"Accept": "application/json"},
             )

@@ -1,1 +1,1 @@
-"""Authorization with oslo.policy (T12, T16): the enforcer and the default rules of both services."""
+"""Authorization with oslo.policy for the ConfigDB and tenant APIs: the enforcer and the default rules (T12, T16)."""

@@ -1,4 +1,4 @@
-"""Decide requests by the default rules and the operator's policy file.
+"""Authorize requests according to the default policy rules and the operator's policy file.
 
 The file is checked for changes every few seconds. An invalid file is logged and ignored.
 """
@@ -30,7 +30,7 @@ _MAX_CACHED_DECISIONS = 10_000
 
 @dataclass(frozen=True)
 class _LoadedPolicy:
-    """One version of the rules, with a cache of its decisions, because oslo.policy needs 0.1 ms for each."""
+    """A loaded set of policy rules. Decisions are cached, because oslo.policy takes 0.1 ms per decision."""
 
     enforcer: policy.Enforcer
     ownership_rules: frozenset[str]
@@ -58,10 +58,12 @@ class Policy:
         return rule in self._get_rules().ownership_rules
 
     def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool = False, environment: int | None = None) -> bool:
-        """Return whether a rule allows a request.
+        """Return whether a policy rule allows a request.
 
-        ``is_owner`` means that the caller is a user of the tenant in the URL. ``environment`` is the ID of the only
-        environment that the request concerns. If it is None, every check that uses it fails.
+        Args:
+            is_owner: Whether the caller is a user of the tenant in the URL.
+            environment: The environment ID, if the request concerns exactly one environment. If None, every policy
+                check that refers to ``%(environment)s`` fails.
         """
         rules, cache_key = self._get_rules(), (rule, caller, is_owner, environment)
         with self._decisions_lock:

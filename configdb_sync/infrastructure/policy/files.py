@@ -1,4 +1,4 @@
-"""Read and validate an operator's policy file, and generate a sample."""
+"""Read and validate an operator's policy file, and generate a sample file (T12, T16)."""
 
 from __future__ import annotations
 
@@ -38,21 +38,23 @@ _TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
 _ATTRIBUTES = ("own", "environment")
 _VALID_PLACEHOLDER = re.compile(rf"%\((?:{'|'.join(_ATTRIBUTES)})\)s|%%")
 _MAX_DEPTH = 50
-"""The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
+"""The maximum number of parentheses or references in a policy rule, because oslo.policy evaluates them recursively."""
 _READ_ONLY_REASON = (
-    "tenants are read-only in both services, because whoever can write an override is root on the nodes;"
-    " remove it, and have an operator make their changes"
+    "tenants are read-only in both services, because writing an override gives root access to the nodes;"
+    " remove the reference, and have an operator make changes for tenants"
 )
-_PUBLIC_ENDPOINT_ADVICE = "remove it: a tenant's users read their data on the public endpoint of the tenant service"
+_PUBLIC_ENDPOINT_ADVICE = (
+    "remove the reference: a tenant's users read their data on the public endpoint of the tenant service"
+)
 
 _Problem = tuple[int, str]
-"""A line number, and what is wrong there."""
+"""A line number in the policy file, and a description of the problem on that line."""
 
 
 def render_sample(namespace: str) -> str:
     """Return a policy file with all default rules commented out.
 
-    ``namespace`` names an ``oslo.policy.policies`` entry point, which adds the services' routes to the rules.
+    ``namespace`` is the name of an ``oslo.policy.policies`` entry point, which adds the services' routes to the rules.
     """
     with contextlib.redirect_stdout(io.StringIO()) as sample:
         generator.generate_sample(["--namespace", namespace], cfg.ConfigOpts())
@@ -60,18 +62,25 @@ def render_sample(namespace: str) -> str:
 
 
 def get_file_stamp(file_stat: os.stat_result) -> tuple[int, ...]:
-    """Return a value that changes whenever the file does."""
+    """Return the file metadata that is compared to detect a change to the policy file."""
     return (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino, file_stat.st_mode, file_stat.st_uid)
 
 
 def read_policy_file(
     path: Path, defaults: Iterable[DefaultRule], *, strict: bool = False
 ) -> tuple[dict[str, str], tuple[int, ...]]:
-    """Return the rules of a YAML policy file, and the file's stamp.
+    """Read and validate a YAML policy file.
 
-    Raises ``SettingsError``, with a line number, for anything that oslo.policy would misread or fail on later, and
-    for a rule that would admit tenants where they must not be. A rule that can have no effect is harmless, so it is
-    only logged, unless ``strict``.
+    Args:
+        strict: Whether a rule that has no effect is an error. By default, such a rule is only logged, because it is
+            harmless.
+
+    Returns:
+        The check strings by rule name, and the file metadata from ``get_file_stamp``.
+
+    Raises:
+        SettingsError: oslo.policy would misread a rule or fail to evaluate it, or a rule would give tenants access that
+            they must never have. The message includes the line number.
     """
     try:
         with path.open("rb") as file:
@@ -155,7 +164,10 @@ def _parse_rules(
 def _iter_rules_that_admit_tenants(
     rule_names: Iterable[str], checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]
 ) -> Iterator[tuple[int, str]]:
-    """Yield those of the rules that depend on ``own_tenant``, each after the first line of the file that causes it."""
+    """Yield ``(line number, rule name)`` for each of ``rule_names`` that depends on the ``own_tenant`` rule.
+
+    The line number is the first line in the policy file that causes the dependency.
+    """
     ownership_rules = find_ownership_rules(checks_by_rule)
     for rule in map(str, rule_names):
         if rule in ownership_rules:
@@ -164,7 +176,7 @@ def _iter_rules_that_admit_tenants(
 
 
 def _iter_forbidden_rules(checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]) -> Iterator[_Problem]:
-    """Yield the rules that would let a tenant's users write, or use the ConfigDB API (T12, T16)."""
+    """Yield the rules that would let a tenant's users write, or use the ConfigDB API."""
     write_rules = (ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE, *ADMIN_WRITE_RULES)
     for rule_names, reason in (
         (write_rules, _READ_ONLY_REASON),
@@ -177,20 +189,24 @@ def _iter_forbidden_rules(checks_by_rule: Mapping[str, str], line_numbers: Mappi
 def _iter_ineffective_rules(
     checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int], default_names: Collection[str]
 ) -> Iterator[_Problem]:
-    """Yield the rules of a file of which all or a part can have no effect on any request."""
+    """Yield a problem for each rule in the policy file that is unused or contains a check that has no effect."""
     used_names = set(default_names).union(*(find_referenced_rules(checks_by_rule, name) for name in default_names))
     for name, line_number in line_numbers.items():
         if name not in used_names:
             yield (
                 line_number,
-                f"rule {name!r} has no effect, because no request uses it; remove it, or use 'rule:{name}'",
+                f"rule {name!r} has no effect, because no request uses it; remove it,"
+                f" or refer to it from another rule as 'rule:{name}'",
             )
         for attribute in _CALLER_ATTRIBUTE.findall(checks_by_rule[name]):
             if attribute not in {"rule", "role", "True", "False", *CALLER_ATTRIBUTES}:
                 advice = f"test one of: role, {', '.join(CALLER_ATTRIBUTES)}"
-                yield line_number, f"{attribute!r} has no effect in rule {name!r}, because no caller has it; {advice}"
+                yield (
+                    line_number,
+                    f"{attribute!r} has no effect in rule {name!r}, because it is not a caller attribute; {advice}",
+                )
     for line_number, name in _iter_rules_that_admit_tenants(TENANTLESS_RULES, checks_by_rule, line_numbers):
-        reason = f"its URLs name no tenant; {_PUBLIC_ENDPOINT_ADVICE}"
+        reason = f"the rule's URLs do not contain a tenant ID; {_PUBLIC_ENDPOINT_ADVICE}"
         yield line_number, f"{OWN_TENANT_RULE!r} has no effect in rule {name!r}, because {reason}"
 
 
@@ -206,7 +222,7 @@ def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mappin
     """Return why an entry of the policy file is invalid, or None if it is valid."""
     if rule_name.startswith("public:") and rule_name not in default_checks:
         public_rules = ", ".join(repr(name) for name in default_checks if name.startswith("public:"))
-        return f"unknown rule {rule_name!r}; tenants can only read, by {public_rules}"
+        return f"unknown rule {rule_name!r}; tenants can only read, and the public rules are {public_rules}"
     if ":" in rule_name and rule_name not in default_checks:
         return f"unknown rule {rule_name!r}; the names of custom rules must not contain a colon"
     if not check_string.strip():
@@ -214,7 +230,7 @@ def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mappin
     problem = _find_evaluation_problem(check_string)
     if problem is not None:
         return f"rule {rule_name!r} {problem}"
-    # oslo.policy turns what it cannot parse into "!" (deny), and only reports that in its log.
+    # oslo.policy replaces an unparsable check with "!" (deny), and only logs the error instead of raising it.
     logging.getLogger("oslo_policy").setLevel(logging.CRITICAL)
     if str(policy.Rules.from_dict({"rule": check_string})["rule"]).count("!") != check_string.count("!"):
         return f"rule {rule_name!r} cannot be parsed: {check_string[:80]!r}"

@@ -1,4 +1,7 @@
-"""The default rules of both services (T12, T16). This module is cheap to import: it does not load oslo.policy."""
+"""The default policy rules of the ConfigDB API and the tenant API (T12, T16).
+
+This module is cheap to import, because it does not load oslo.policy.
+"""
 
 from __future__ import annotations
 
@@ -15,20 +18,20 @@ OPERATOR_RULE = "operator"
 OWN_TENANT_RULE = "own_tenant"
 SECRETS_RULE = "public:get_secrets"
 NODE_ROLE_PREFIX = "configdb-node-"
-"""Followed by an environment's ID, the role with which the Hiera backend reads that environment."""
+"""The prefix of the role that lets the Hiera backend read one environment, as in ``configdb-node-1``."""
 
 ADMIN_WRITE_RULES = ("admin:put_tenant", "admin:delete_tenant", "admin:recover_tenant", "admin:override", "admin:move")
-"""The rules of the tenant API that guard a change. A tenant's users may make none."""
+"""The policy rules for write operations in the tenant API. They must never be granted to a tenant's users."""
 TENANTLESS_RULES = ("admin:list_tenants", "admin:get_status", "admin:metrics")
-"""The rules of the tenant API whose URLs name no tenant."""
+"""The policy rules for tenant API routes that do not have a tenant ID in the URL."""
 CALLER_ATTRIBUTES = ("roles", "user_id", "user_name", "project_id", "tenant_id", "is_operator_project")
-"""What a check can test about the caller."""
+"""The caller attributes that a policy check can refer to."""
 
 _ROLE_NAME = re.compile(r"[^\s()%]+")
 
 
 class ConfigDBRule(StrEnum):
-    """The rules that guard the ConfigDB API. None of them may depend on a tenant, because that API has no tenants."""
+    """The policy rules of the ConfigDB API. They must not depend on a tenant, because that API has no tenants."""
 
     LIST_COMPONENTS = "configdb:list_components"
     GET_CATALOG = "configdb:get_catalog"
@@ -60,7 +63,7 @@ _ROUTE_RULES = (
     (
         "admin:get_values",
         _OPERATOR,
-        "Read the values of a data source, including passwords. This includes the status of a node, and the search.",
+        "Read the values of a data source, including passwords. This rule also covers node status and search.",
     ),
     (
         "admin:get_status",
@@ -73,20 +76,22 @@ _ROUTE_RULES = (
     ("admin:override", _OPERATOR, "Override the values of a data source."),
     ("admin:get_move", _OPERATOR, "Preview a move."),
     ("admin:move", _OPERATOR, "Move a data source, an environment, or everything a tenant owns."),
-    ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all."),
+    ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all tenants."),
     ("admin:metrics", f"{_OPERATOR} or rule:monitor", "Read the metrics, which contain tenant IDs."),
     ("public:get", _OWN_TENANT, "Read a tenant, its environments and its data sources."),
     ("public:get_values", _OWN_TENANT, "Read the values of a data source, with the secrets masked."),
     (
         SECRETS_RULE,
         "!",
-        "Get those values unmasked. They include the MCollective login, which gives root on the master and on all"
-        " nodes, so this makes a tenant as trusted as an operator. 'tenant_id:blue' matches the token of tenant blue.",
+        "Read the values of a data source with the secrets unmasked. The secrets include the MCollective credentials,"
+        " which give root access to the master and all nodes. Grant this rule only to a tenant that you trust like an"
+        " operator. For example, 'tenant_id:blue' matches the token of tenant blue.",
     ),
     (
         ConfigDBRule.LIST_COMPONENTS,
         _READER_OR_NODE,
-        "List the components. A caller who is only allowed some environments gets the components of those.",
+        "List the components. A caller who is restricted to certain environments sees only the components"
+        " of those environments.",
     ),
     (ConfigDBRule.GET_CATALOG, _READER, "List all environments, and read any component or resource definition."),
     (ConfigDBRule.GET, _READER, "Read an environment, its levels, and its values and overrides, including passwords."),
@@ -95,8 +100,8 @@ _ROUTE_RULES = (
     (
         ConfigDBRule.BOOKKEEPING,
         _READER,
-        "Use the data source 'bookkeeping', which holds the sync records and every tenant's override rules."
-        " This is required in addition to the rule of the route.",
+        "Access the 'bookkeeping' data source, which holds the sync records and every tenant's override rules."
+        " A request must pass both this rule and the usual rule for its URL.",
     ),
     (
         ConfigDBRule.CHANGE_DOCUMENT,
@@ -113,7 +118,7 @@ _ROUTE_RULES = (
 
 
 def build_default_rules(admin_role: str = "admin", read_role: str | None = None) -> list[DefaultRule]:
-    """Return the default rules, in which a role counts only on an operators' project (T16).
+    """Return the default policy rules, which accept a role only if it is held on an operator project (T16).
 
     Raises ``SettingsError`` if a role's name cannot be written in a rule.
     """
@@ -121,27 +126,29 @@ def build_default_rules(admin_role: str = "admin", read_role: str | None = None)
         (
             "operator_project",
             "is_operator_project:True",
-            "The token is scoped to the service's own project or one of --operator-projects, or it is one of the"
-            " service's token files. Combine every role with this rule, or the role also counts on tenants' projects.",
+            "The token is scoped to the service's own project or one of --operator-projects, or it comes from one of"
+            " the service's token files. Combine every role check with this rule. Otherwise, a user who has the role"
+            " on a tenant's project also passes the check.",
         ),
         (OPERATOR_RULE, _build_role_check(admin_role), "An operator of all tenants (--admin-role, --write-role)."),
         (
             "reader",
             _OPERATOR if read_role is None else f"{_OPERATOR} or ({_build_role_check(read_role)})",
-            "An operator, or a user with --read-role, who may read the data of all tenants in ConfigDB.",
+            "An operator, or a user with the role set by --read-role. Both may read all tenants' data in ConfigDB.",
         ),
         (
             "node",
             f"rule:operator_project and role:{NODE_ROLE_PREFIX}%(environment)s",
-            "The user of the Hiera backend on the nodes of the environment in the request.",
+            "The account used by the Hiera backend on the nodes of the requested environment.",
         ),
-        ("monitor", _build_role_check(METRICS_ROLE), "A monitoring system, such as one with the metrics token."),
+        ("monitor", _build_role_check(METRICS_ROLE), "A monitoring system, such as a client with the metrics token."),
         (
             OWN_TENANT_RULE,
             "True:%(own)s",
-            "A user of the tenant: the token is the tenant's token, or its project matches the tenant's"
-            " project_id metadata, which defaults to the tenant ID. Tenants are read-only, so the configdb"
-            " rules and those that guard a change cannot use it.",
+            "A caller with the tenant's own token, or with a Keystone token for the tenant's project."
+            " The project is set by the tenant's project_id metadata, and defaults to the tenant ID."
+            " Tenants are read-only, so the configdb"
+            " rules and the rules for write operations must not refer to this rule.",
         ),
     )
     return [DefaultRule(str(name), check, description) for name, check, description in (*base_rules, *_ROUTE_RULES)]

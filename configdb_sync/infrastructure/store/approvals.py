@@ -1,8 +1,11 @@
-"""Unsafe changes that runs have withheld, and approvals that allow exactly those changes once (F5).
+"""Storage for the unsafe changes that syncs have withheld, and for their one-time approvals (F5).
 
-The digest that a run prints identifies a set of changes, including their content before and after. An approval is
-consumed change by change as they are applied, and completely when a run that saw all of them ends. It expires after a
-number of runs instead of a time, because clocks can be wrong.
+When a sync withholds changes, it prints a digest that identifies the exact set of changes, including the document
+contents before and after. The operator approves the changes by their digest.
+
+Each change is removed from the approval when it is applied. The approval is fully consumed at the end of a sync that
+processed all of its changes. An approval expires after a number of syncs rather than after a period of time, because
+the clock may be wrong.
 """
 
 from __future__ import annotations
@@ -68,22 +71,25 @@ def encode_changes(changes: Iterable[UnsafeChange]) -> bytes:
 
 
 def decode_changes(body: bytes) -> tuple[UnsafeChange, ...]:
-    """Reverse ``encode_changes``."""
+    """Deserialize the changes that ``encode_changes`` has serialized."""
     rows = msgspec.convert(json.loads(decompress(body)), list[_ChangeRow])
     return tuple(UnsafeChange(*row) for row in rows)
 
 
 class ApprovedChanges(NamedTuple):
-    """The approved changes, and the approved digests whose changes no run has reported yet."""
+    """The approved changes. ``unmatched_digests`` are approved digests that no sync has reported yet."""
 
     changes: frozenset[UnsafeChange] = frozenset()
     unmatched_digests: frozenset[str] = frozenset()
 
 
 def _build_digest_filter(connection: Connection, digest: str | None) -> sa.ColumnElement[bool]:
-    """Return the condition for the rows that have a digest now. The column is encrypted, so SQL cannot compare it."""
+    """Return an SQL condition that selects the rows that currently contain ``digest``.
+
+    The column is encrypted, so the digests are compared in Python, and the condition lists the matching row IDs.
+    """
     if connection.dialect.name == "postgresql":
-        # No constraint keeps the digests unique, so writers take turns, as they do in SQLite.
+        # The digests have no unique constraint, so serialize the writers. SQLite already does this.
         connection.execute(sa.select(sa.func.pg_advisory_xact_lock(_LOCK_KEY)))
     rows = connection.execute(sa.select(WITHHELD.c.id, WITHHELD.c.digest))
     return WITHHELD.c.id.in_([row.id for row in rows if row.digest == digest])
@@ -97,7 +103,7 @@ class Approvals:
         self._clock = clock
 
     def record_withheld(self, environment_id: int, run_id: str, changes: Sequence[UnsafeChange]) -> None:
-        """Record the changes that a finished run withheld, and delete expired entries."""
+        """Record the changes that a finished sync withheld, and delete expired entries."""
         in_environment = sa.or_(WITHHELD.c.environment == environment_id, WITHHELD.c.environment.is_(None))
         digest = hash_unsafe_changes(changes) if changes else None
         if digest is None and not self._has_rows(in_environment):
@@ -113,17 +119,19 @@ class Approvals:
         self._database.write(record_and_expire)
 
     def record_planned(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
-        """Record the changes behind a digest that the watch prints, so that its approval also covers a part of them.
+        """Record the unsafe changes that the watcher has found and reported with a digest.
 
-        They replace those of the previous round, unless these were approved. This does not count as a run.
+        Storing the individual changes lets an approval of the digest also apply to a sync that makes only some of the
+        changes. The new entry replaces the entry from the previous watch cycle, unless that entry was approved. Unlike
+        a sync, this call does not bring approvals closer to expiry.
         """
-        is_from_previous_round = sa.and_(
+        is_from_previous_cycle = sa.and_(
             WITHHELD.c.environment == environment_id, WITHHELD.c.run.is_(None), WITHHELD.c.approved_at.is_(None)
         )
 
         def replace_changes(connection: Connection) -> None:
             has_digest = _build_digest_filter(connection, hash_unsafe_changes(changes))
-            connection.execute(sa.delete(WITHHELD).where(is_from_previous_round))
+            connection.execute(sa.delete(WITHHELD).where(is_from_previous_cycle))
             self._store_changes(connection, has_digest, environment_id, None, changes)
 
         if changes:
@@ -137,7 +145,11 @@ class Approvals:
         run_id: str | None,
         changes: Sequence[UnsafeChange],
     ) -> None:
-        """Store changes under their digest. An unused approval stays, and so does a run's entry if the watch calls."""
+        """Store changes under their digest.
+
+        An existing entry with the same digest is kept if it holds an unused approval. If the caller is the watcher
+        (``run_id`` is None), an unapproved entry from a sync is also kept.
+        """
         is_replaceable: sa.ColumnElement[bool] = WITHHELD.c.consumed_by.is_not(None)
         if run_id is not None:
             is_replaceable |= WITHHELD.c.approved_at.is_(None)
@@ -153,14 +165,18 @@ class Approvals:
             connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
 
     def _has_rows(self, condition: sa.ColumnElement[bool]) -> bool:
-        """Return whether any row matches. This check lets most runs skip the write."""
+        """Return whether any row matches. This check lets most syncs skip the write."""
         query = sa.select(WITHHELD.c.id).where(condition).limit(1)
         return self._database.read(lambda connection: connection.execute(query).first()) is not None
 
     def approve(self, digest: str, author: str) -> int | None:
-        """Approve the changes with this digest once. Return their number, or None if no run has reported them yet.
+        """Store a one-time approval for the changes with this digest.
 
-        Raises ``SettingsError`` if the digest is malformed.
+        Returns:
+            The number of approved changes, or None if no sync has reported the digest yet.
+
+        Raises:
+            SettingsError: The digest is malformed.
         """
         if len(digest) != _DIGEST_LENGTH or not set(digest) <= set("0123456789abcdef"):
             raise SettingsError(
@@ -192,7 +208,7 @@ class Approvals:
         return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
 
     def attach_changes(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
-        """Record the changes for a digest that was approved before any run reported it."""
+        """Record the changes for a digest that was approved before any sync reported it."""
         digest = hash_unsafe_changes(changes)
         values = {"environment": environment_id, "changes": encode_changes(changes)}
         self._database.write(
@@ -202,7 +218,10 @@ class Approvals:
         )
 
     def consume(self, environment_id: int, run_id: str, applied_documents: frozenset[tuple[str, str]]) -> None:
-        """Remove the applied ``(node, data source)`` pairs from approvals, and mark empty ones as consumed."""
+        """Remove applied changes from the approvals, and mark an approval as consumed when no changes remain.
+
+        ``applied_documents`` contains ``(node, data source)`` pairs.
+        """
         is_active = sa.and_(
             WITHHELD.c.environment == environment_id,
             WITHHELD.c.approved_at.is_not(None),

@@ -1,4 +1,4 @@
-"""Opens a database and creates or upgrades its tables. Safe when several processes start at once."""
+"""Opens a database and creates or upgrades its tables. Safe when several processes start concurrently."""
 
 from __future__ import annotations
 
@@ -32,8 +32,10 @@ _LOG = logging.getLogger(__name__)
 class TableSet:
     """A group of tables with its own migrations.
 
-    ``head`` is the newest revision, and ``version_table`` stores the current one. ``encrypted_tables`` are the tables
-    with columns that can be encrypted (U30).
+    Attributes:
+        head: The newest Alembic revision.
+        version_table: The name of the table that stores the database's current revision.
+        encrypted_tables: The tables with columns that can be encrypted (U30).
     """
 
     migrations_directory: Path
@@ -43,7 +45,7 @@ class TableSet:
 
     @property
     def stored_format(self) -> StoredFormat:
-        """The format of the tables and of the data in their columns. Its version is the number of ``head``."""
+        """The storage format of the tables and their data. The format version is the revision number in ``head``."""
         return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
@@ -73,11 +75,13 @@ def open_and_migrate(
 ) -> Database:
     """Open a database, and create or upgrade its tables.
 
-    Pass ``is_converting`` if the caller is about to turn encryption on or off. There is then no warning about
-    unencrypted data.
+    Args:
+        is_converting: Whether the caller is about to turn encryption on or off. This suppresses the warning about
+            unencrypted data.
 
-    Raises ``StateError`` if the database is unreachable, was created by a newer version, or is encrypted with a missing
-    key. Raises ``SettingsError`` if the key file is unusable.
+    Raises:
+        StateError: The database is unreachable, was created by a newer version, or is encrypted with a missing key.
+        SettingsError: The key file is unusable.
     """
     database = Database(url, description=description, connections=connections)
     try:
@@ -144,7 +148,7 @@ def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
 def migrate(database: Database, tables: TableSet) -> None:
     """Upgrade the tables to the newest revision if needed, and recreate their encryption triggers.
 
-    No key is needed. Raises ``StateError``.
+    Migration does not require the encryption key. Raises ``StateError`` if the database cannot be used.
     """
 
     def upgrade_if_needed() -> None:
@@ -187,7 +191,7 @@ def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
     if database.is_postgresql:
         yield
         return
-    # Switching to WAL needs exclusive access, so processes take turns. The kernel releases the lock if one dies.
+    # Switching to WAL requires exclusive access. The kernel releases the file lock if the process dies.
     lock_descriptor = os.open(f"{database.url.database}{sqlite_files.LOCK_SUFFIX}", os.O_CREAT | os.O_RDWR, 0o600)
     try:
         fcntl.flock(lock_descriptor, fcntl.LOCK_EX)

@@ -35,7 +35,12 @@ _BATCH_ROWS = 100
 
 
 class Conversion(NamedTuple):
-    """The number of converted rows, and the places of the database server that may still have the old contents."""
+    """The result of encrypting or decrypting a database.
+
+    Attributes:
+        row_count: The number of converted rows.
+        remnants: Descriptions of the locations on the database server that may still contain the old data.
+    """
 
     row_count: int
     remnants: tuple[str, ...]
@@ -44,9 +49,13 @@ class Conversion(NamedTuple):
 def convert_database(
     database: Database, tables: TableSet, *, decrypt: bool = False, clock: Clock | None = None
 ) -> Conversion:
-    """Encrypt all rows with the primary key of the keyring and erase their old contents, or decrypt them.
+    """Encrypt all rows with the keyring's primary key, and erase their old contents.
 
-    Raises ``EncryptionKeyError`` if no key file is set, a row's key is missing from it, or the erasure is prevented.
+    If ``decrypt`` is true, decrypt the rows instead.
+
+    Raises:
+        EncryptionKeyError: No key file is set, a required key is missing from the key file, or the old contents cannot
+            be erased.
     """
     keyring = database.cipher.keyring
     if keyring is None:
@@ -101,7 +110,7 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
 
 
 def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) -> bool:
-    """Return whether no value is encrypted with a key. Writers are blocked until the transaction ends."""
+    """Return whether an encryption key is no longer in use. Writers are blocked until the transaction ends."""
     if connection.dialect.name == "postgresql":
         table_names = ", ".join(table.name for table in tables.encrypted_tables)
         connection.exec_driver_sql(f"LOCK TABLE {table_names} IN SHARE ROW EXCLUSIVE MODE")
@@ -160,7 +169,7 @@ def _convert_batch(
 
 
 def _build_unconverted_row_filters(table: EncryptedTable, key: EncryptionKey | None) -> list[sa.ColumnElement[bool]]:
-    """Return conditions, any of which selects a row that still has to be converted."""
+    """Return the conditions that select unconverted rows. The caller combines them with OR."""
     filters = [*table.build_address_filters(keyed=key is None)]
     for column in table.encrypted_columns:
         stored_prefix, prefix = select_prefix(column), get_ciphertext_prefix(column, key)
@@ -176,7 +185,10 @@ def _build_unconverted_row_filters(table: EncryptedTable, key: EncryptionKey | N
 def _move_blob_to_new_address(
     connection: Connection, table: EncryptedTable, old_address: str, values: Mapping[str, Any]
 ) -> None:
-    """Move a blob from its plain address, the digest of its content, to its keyed address, or back."""
+    """Move a blob to the address that matches the new encryption state, and update the references to the blob.
+
+    The address is the content digest in an unencrypted database, and a keyed hash in an encrypted database.
+    """
     digest = hashlib.sha256(decompress(values["body"])).hexdigest()
     new_address = encryption.get_cipher(connection.dialect).derive_address(digest)
     column_name = table.primary_key[0]

@@ -1,6 +1,7 @@
-"""Tells a damaged database from one that is only unavailable (R8).
+"""Distinguish a damaged database from a database that is only unavailable (R8).
 
-Waiting repairs an outage, but never damage. Every error about a damaged database is built here.
+Retrying helps during an outage, but not if the database is damaged. This module builds all errors about damaged
+databases.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _REASONS_BY_SQLITE_MESSAGE = {
     "unsupported file format": _CORRUPT,
     "Could not decode to UTF-8": _CORRUPT,
 }
-"""SQLite has no error codes for these."""
+"""The kinds of damage that must be recognized by the error message, because SQLite has no error codes for them."""
 _REASONS_BY_SQLSTATE = {
     "XX001": _CORRUPT,
     "XX002": _CORRUPT,
@@ -44,13 +45,13 @@ _REASONS_BY_SQLSTATE = {
 
 @dataclass(eq=False)
 class DamagedDatabaseError(DamagedStateError):
-    """A database is damaged. ``reason`` is the part of the message that says how."""
+    """A database is damaged. ``reason`` describes the damage, and is also included in the message."""
 
     reason: str = field(kw_only=True)
 
 
 def build_damage_error(url: sa.URL, description: str, reason: str) -> DamagedDatabaseError:
-    """Return the error that names a damaged database and the fix."""
+    """Return the error for a damaged database, with the database's location and a recovery hint."""
     if url.get_backend_name() == "sqlite":
         location = url.database or ""
         hint = (
@@ -64,7 +65,10 @@ def build_damage_error(url: sa.URL, description: str, reason: str) -> DamagedDat
 
 
 def describe_damage(url: sa.URL, error: BaseException) -> str | None:
-    """Return the damage that a driver's error shows, or None. The driver's message may quote data and is not used."""
+    """Describe the database damage that a driver error indicates, or return None if the error has another cause.
+
+    The description never includes the driver's message, which may quote stored data.
+    """
     if isinstance(error, UnicodeDecodeError):  # SQLite's own message quoted the corrupt bytes
         return _CORRUPT
     if not isinstance(error, sqlite3.DatabaseError):
@@ -84,7 +88,7 @@ def _has_write_access(path: Path) -> bool:
 
 @contextlib.contextmanager
 def detect_damage(url: sa.URL, description: str) -> Iterator[None]:
-    """Raise ``DamagedDatabaseError`` instead of a driver's error that shows damage. Other errors propagate."""
+    """Convert driver errors that indicate damage to ``DamagedDatabaseError``. Other errors propagate."""
     try:
         yield
     except Exception as error:

@@ -51,7 +51,10 @@ COMMITS = sa.Table(
     sa.Column("attempt", sa.Integer, nullable=False),
     sa.Column("time", sa.DateTime(timezone=True), nullable=False, server_default=sa.func.now(), index=True),
 )
-"""The tokens of the last day's writes. Every PostgreSQL database has this table."""
+"""A unique token for each write in the last 24 hours. Every PostgreSQL database has this table.
+
+If the connection is lost during COMMIT, the presence of the token shows that the write succeeded.
+"""
 _INSERT_TOKEN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=sa.bindparam("attempt"))
 
 Locks = tuple[sa.Select[Any], Mapping[str, Any]]
@@ -60,7 +63,7 @@ Locks = tuple[sa.Select[Any], Mapping[str, Any]]
 
 @functools.cache
 def _build_token_statement(lock_statement: sa.Select[Any] | None) -> sa.Executable:
-    """Return one statement that stores a write's token and takes its locks, to save a round trip."""
+    """Return a single statement that stores a commit token and acquires the locks, to save a round trip."""
     return _INSERT_TOKEN if lock_statement is None else lock_statement.add_cte(_INSERT_TOKEN.cte("commit_token"))
 
 
@@ -80,11 +83,14 @@ class OutcomeUnknownError(Exception):
 
 @dataclass
 class _TrackedWrite(Generic[Result]):
-    """A write that stores a token in the same transaction, so that a lost COMMIT can be checked afterward (R2).
+    """A write whose outcome can be determined even if the connection is lost during COMMIT.
 
-    Without the token, we could only report a failure for a write that may have succeeded, or repeat it and risk
-    overwriting a newer change. Transaction IDs do not help, because a promoted standby reuses them. All attempts share
-    one token, so if the first is still running on the server, the second waits for it and then fails.
+    The write stores a unique token in its transaction, and looks for the token after reconnecting. Without the token,
+    we would have to either report a failure for a write that may have succeeded, or repeat the write and risk
+    overwriting a newer change. Transaction IDs cannot replace the token, because a promoted standby reuses them.
+
+    All attempts use the same token. If the first attempt is still running on the server, the second attempt therefore
+    waits for it and then fails.
     """
 
     callback: Callable[[Connection], Result]
@@ -103,7 +109,7 @@ class _TrackedWrite(Generic[Result]):
         self.results.append(self.callback(connection))
 
     def is_committed(self, connection: Connection) -> bool:
-        """Return whether an attempt was committed. If so, its result becomes the last one in ``results``."""
+        """Return whether an attempt was committed. If so, discard the results of later attempts."""
         query = sa.select(COMMITS.c.attempt).where(COMMITS.c.token == self.token)
         committed_attempt = connection.execute(query).scalar()
         if committed_attempt is None:
@@ -116,9 +122,10 @@ class Database:
     """A thread-safe wrapper around one SQLAlchemy engine.
 
     Attributes:
-        description: Names the database in errors.
+        description: The name of the database in error messages.
         error_factory: Builds the error for an unavailable database. The default builds a ``StateError``.
-        track_commits: Whether a write whose COMMIT was lost is checked in ``COMMITS``, which must exist.
+        track_commits: Whether to record writes in the ``COMMITS`` table, so that their outcome can be checked if the
+            connection is lost during COMMIT. The table must exist.
         refresh_encryption: Reloads the encryption state from the database.
     """
 
@@ -194,7 +201,8 @@ class Database:
         Args:
             retry_on_conflict: Treat a constraint violation as a race with another writer and retry, instead of raising
                 ``IntegrityError``.
-            locks: Taken before ``callback`` runs. SQLite allows only one writer, so it ignores them.
+            locks: PostgreSQL advisory locks to acquire before ``callback`` runs. They are ignored for SQLite, which
+                allows only one writer.
         """
         if self.track_commits:
             return self._write_tracked(
@@ -229,14 +237,14 @@ class Database:
                     tracked_write.outcome_unknown = True
                     raise
                 except IntegrityError:
-                    # An earlier attempt may have been running on the server until now.
+                    # The conflict may come from an earlier attempt that was still running and has just committed.
                     if not was_committed():
                         raise
             return tracked_write.results[-1]
 
         result = self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
         if not next(self._write_counter) % _PRUNE_INTERVAL_WRITES:
-            # If this fails, the next pruning catches up.
+            # Ignore errors, because the next cleanup will also delete these tokens.
             transient_errors = (DBAPIError, OutcomeUnknownError, PoolTimeoutError)
             with contextlib.suppress(*transient_errors), self.transaction() as connection:
                 connection.execute(sa.delete(COMMITS).where(COMMITS.c.time < sa.text("now() - interval '1 day'")))
@@ -312,9 +320,9 @@ _DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
 
 @atexit.register
 def close_all_databases() -> None:
-    """Close all databases, which makes SQLite move its last changes from the log to the main file.
+    """Close all databases, so that SQLite moves the latest changes from its write-ahead log to the main file.
 
-    This happens at exit, but a process from ``multiprocessing`` must call it itself.
+    This function runs automatically at exit, except in ``multiprocessing`` children, which must call it explicitly.
     """
     for database in list(_DATABASES):
         database.close()

@@ -1,8 +1,9 @@
 """Column types that can be encrypted, and each database's encryption state (U30).
 
-``ENCRYPTION_STATES`` records whether new values must be encrypted, and triggers reject values in the other format. A
-process that started before the state changed finds out when a trigger rejects its write. Each stored value shows
-whether it is encrypted and with which key, so both formats can always be read.
+The ``ENCRYPTION_STATES`` table records whether new values must be encrypted, and database triggers reject values that
+do not match this state. If the state changes while a process is running, a trigger rejects the next write, and the
+process reloads the state. The prefix of a stored value shows whether it is encrypted and with which key, so both
+plaintext and encrypted values can always be read.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ def is_trigger_error(error: sa.exc.IntegrityError) -> bool:
 class ColumnCipher:
     """Encrypts and decrypts the columns of one database. New values are encrypted only while ``enabled`` is true.
 
-    ``description`` names the database in errors.
+    ``description`` is the name of the database in error messages.
     """
 
     def __init__(self, description: str, keyring: Keyring | None = None) -> None:
@@ -131,7 +132,8 @@ class EncryptedBytes(TypeDecorator[bytes]):
 class EncryptedText(TypeDecorator[str]):
     """A text column that is encrypted if the database's encryption state requires it.
 
-    Plaintext that could be mistaken for ciphertext gets a leading space. That suits digests, JSON and messages.
+    If a plaintext value starts with the ciphertext prefix, it is stored with a leading space. The space is harmless for
+    the digests, JSON and messages that these columns contain.
     """
 
     impl = sa.Text
@@ -159,7 +161,10 @@ class EncryptedText(TypeDecorator[str]):
 
 
 def get_ciphertext_prefix(column: sa.ColumnElement[Any], key: EncryptionKey | None) -> str | bytes:
-    """Return the prefix of a column's values that are encrypted with ``key``, or with any key if it is None."""
+    """Return the prefix that marks a column value as encrypted with ``key``.
+
+    If ``key`` is None, return the prefix that all encrypted values share.
+    """
     if isinstance(column.type, EncryptedText):
         return _TEXT_PREFIX + (key.id if key else "")
     return key.prefix if key else MAGIC
@@ -176,8 +181,10 @@ def parse_key_id(prefix: str | bytes) -> str | None:
 class EncryptedTable:
     """A table with encrypted columns.
 
-    ``update_references`` is set for tables whose primary key is a content address. It changes references from an old
-    address to a new one, and ``references`` are the columns that it changes.
+    Attributes:
+        update_references: A function that redirects references from a row's old address to its new address. It is only
+            set for tables whose primary key is a content address (a hash of the row's content).
+        references: The columns that ``update_references`` changes.
     """
 
     table: sa.Table
@@ -201,12 +208,15 @@ class EncryptedTable:
 
     @property
     def secret_columns(self) -> Sequence[sa.Column[Any]]:
-        """The columns that reveal contents until they are converted: the encrypted ones and the content addresses."""
+        """The columns that reveal data in an unencrypted database: ``encrypted_columns`` and content addresses."""
         addresses = () if self.update_references is None else (*self.table.primary_key, *self.references)
         return [*self.encrypted_columns, *addresses]
 
     def build_address_filters(self, *, keyed: bool) -> Sequence[sa.ColumnElement[bool]]:
-        """Return the condition that selects keyed or plain addresses. Empty if the table has no addresses."""
+        """Return the conditions that select rows with HMAC addresses if ``keyed``, and plain digests otherwise.
+
+        The result is empty if the table is not content-addressed.
+        """
         if self.update_references is None:
             return []
         prefix = sa.func.substr(self.table.c[self.primary_key[0]], 1, 1)
@@ -241,7 +251,7 @@ class EncryptionState:
 
 
 def read_encryption_state(connection: Connection, version_table: str) -> EncryptionState | None:
-    """Return the state of a table set, or None if it has never been encrypted."""
+    """Return the encryption state of a table set, or None if it has never been encrypted."""
     if not sa.inspect(connection).has_table(ENCRYPTION_STATES.name):
         return None
     row = connection.execute(sa.select(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == version_table)).first()
@@ -251,7 +261,7 @@ def read_encryption_state(connection: Connection, version_table: str) -> Encrypt
 def write_encryption_state(
     connection: Connection, version_table: str, state: EncryptionState, encrypted_tables: Sequence[EncryptedTable]
 ) -> None:
-    """Store the state of a table set, and create the triggers that enforce it."""
+    """Store the encryption state of a table set, and create the triggers that enforce it."""
     ENCRYPTION_STATES.create(connection, checkfirst=True)
     connection.execute(sa.delete(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == version_table))
     row = {"tables": version_table, "encrypted": state.encrypted, "key": state.key_id}
@@ -261,7 +271,10 @@ def write_encryption_state(
 
 
 def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted: bool) -> None:
-    """Create the triggers that reject values in the wrong format. Updates of other columns are not affected."""
+    """Create triggers that reject plaintext in an encrypted table, or ciphertext in an unencrypted table.
+
+    The triggers do not affect updates of columns that are never encrypted.
+    """
     is_postgresql = connection.dialect.name == "postgresql"
     if is_postgresql:
         connection.exec_driver_sql(
@@ -293,7 +306,7 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
 
 
 def drop_triggers(connection: Connection, table: EncryptedTable) -> None:
-    """Drop the triggers of ``create_triggers``, if they exist."""
+    """Drop a table's encryption triggers, if they exist."""
     table_clause = f" ON {table.name}" if connection.dialect.name == "postgresql" else ""
     for column_name in (*table.primary_key[:1], *(column.name for column in table.encrypted_columns)):
         for verb in ("INSERT", "UPDATE"):

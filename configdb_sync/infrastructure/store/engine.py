@@ -52,14 +52,14 @@ SET tcp_keepalives_count = 3
 
 _READ_ONLY_SQLSTATE = "25006"
 _UNAVAILABLE_SQLSTATES = frozenset({"57P01", "57P02", "57P03", _READ_ONLY_SQLSTATE, "53300"})
-"""PostgreSQL is shutting down, has crashed, is starting, is a standby, or has no free connections."""
+"""The error codes of a server that is stopping, has crashed, is starting, is a standby or is out of connections."""
 _CONNECTION_SQLSTATE_CLASS = "08"
 
 _INITIAL_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 
 
 def parse_database_url(url_text: str, description: str) -> sqlalchemy.URL:
-    """Parse a database URL. The ``StateError`` does not show the URL, which may contain a password."""
+    """Parse a database URL, or raise ``StateError``. The error omits the URL, which may contain a password."""
     multi_host_match = _MULTI_HOST_URL.fullmatch(url_text)
     try:
         url = sqlalchemy.make_url(
@@ -68,7 +68,7 @@ def parse_database_url(url_text: str, description: str) -> sqlalchemy.URL:
         backend = url.get_backend_name()
         if backend == "postgresql":
             if "@" in _URL_HEAD.sub("", url_text, count=1) or "password=" in (url.password or ""):
-                # Part of the password would be taken for the host or the database, which errors show.
+                # Part of the password would be parsed as the host or database name, and would appear in errors.
                 raise StateError(f"the URL of {description} is ambiguous", hint="write an @ in the password as %40")
             host_parameters = (
                 ()
@@ -107,7 +107,7 @@ def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
 
 
 def redact_database_url(url: sqlalchemy.URL) -> str:
-    """Return a URL for messages. libpq also accepts passwords as parameters, so these are left out too."""
+    """Return a database URL for use in messages, with the password masked and secret query parameters removed."""
     secret_names = [name for name in url.query if is_secret_name(name)]
     return (
         url.difference_update_query(secret_names)
@@ -128,7 +128,10 @@ def has_multiple_hosts(url: sqlalchemy.URL) -> bool:
 
 
 def build_connect_args(url: sqlalchemy.URL) -> dict[str, Any]:
-    """Return the default libpq parameters that the URL does not override. With several hosts, use only the primary."""
+    """Return the default libpq parameters that the URL does not override.
+
+    If the URL lists several hosts, the parameters make libpq connect only to the primary.
+    """
     defaults = {**_LIBPQ_DEFAULTS, "target_session_attrs": "read-write"} if has_multiple_hosts(url) else _LIBPQ_DEFAULTS
     return {name: value for name, value in defaults.items() if name not in url.query}
 
@@ -159,7 +162,7 @@ def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engi
     except ModuleNotFoundError as error:
         raise StateError(
             f"the database driver {error.name} is not installed",
-            hint="pip install 'configdb-sync[postgresql]'",
+            hint="run `pip install '.[postgresql]'` in the configdb-sync source directory",
         ) from None
 
     def raise_if_damaged(context: ExceptionContext) -> None:
@@ -191,11 +194,12 @@ def _set_up_sqlite(connection: Any, _record: object) -> None:
 def enable_wal(execute: Callable[[str], object]) -> None:
     """Switch an SQLite database to WAL mode, in which readers do not wait for writers.
 
-    ``execute`` runs a statement outside a transaction. Its ``OperationalError`` propagates if the database stays
-    locked.
+    ``execute`` must run a statement outside a transaction. If the database remains locked, the ``OperationalError``
+    from ``execute`` propagates.
 
-    SQLite ignores the busy timeout for this switch, and fails at once if another connection, such as a backup, is
-    active. Starting an exclusive transaction does wait, so that is used between attempts.
+    SQLite ignores the busy timeout for this switch, and fails immediately if another connection, such as a backup, is
+    active. Between attempts, this function therefore starts an exclusive transaction, which does wait for the other
+    connections.
     """
     for retries_left in range(_MAX_WAL_ATTEMPTS - 1, -1, -1):
         try:
@@ -234,9 +238,11 @@ def is_connection_error(error: DBAPIError) -> bool:
 class OutageTracker:
     """Decides whether to wait for a database that is restarting or failing over. Thread-safe.
 
-    All callers share one deadline, ``timeout`` seconds after the first failure. After it, callers fail at once, so that
-    a service does not fill up with waiting requests. A database that has never responded probably has a wrong URL, so
-    it is only waited for with ``wait_at_startup``.
+    All callers share one deadline, ``timeout`` seconds after the first failure. After the deadline, calls fail
+    immediately, so that a service does not fill up with waiting requests.
+
+    If the database has never responded, the URL is probably wrong. In that case, callers wait only if
+    ``wait_at_startup`` is true.
     """
 
     def __init__(self, clock: Clock, timeout: float, *, wait_at_startup: bool) -> None:
@@ -254,7 +260,10 @@ class OutageTracker:
                 self._started_at, self._timed_out, self._should_wait = None, False, True
 
     def wait(self, attempt_number: int) -> bool:
-        """Sleep with exponential backoff and return True, or False after the deadline. Attempts count from 0."""
+        """Sleep before the next attempt, with exponential backoff, and return whether the caller should retry.
+
+        Return False without sleeping if the deadline would be exceeded. ``attempt_number`` starts at 0.
+        """
         pause_seconds = min(_MAX_PAUSE_SECONDS, _INITIAL_PAUSE_SECONDS * 2.0**attempt_number)
         with self._lock:
             now = self._clock.monotonic()

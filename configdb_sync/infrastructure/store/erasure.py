@@ -1,6 +1,7 @@
-"""Erases what a database's files still hold of the rows that a conversion replaced (U30) or a purge deleted (T5).
+"""Erase leftover copies of replaced and deleted rows from the database files.
 
-Nothing here needs a superuser. See ``docs/design/storage.md``.
+Such copies remain after a database is encrypted (U30) or a tenant is purged (T5). These functions do not require a
+database superuser. See ``docs/design/storage.md``.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _READER_TIMEOUT_SECONDS = 30.0
 _POLL_SECONDS = 0.2
 _RETRY_HINT = "run `configdb-sync admin encryption convert` again"
 _STATISTICS_CATALOGS = ("pg_catalog.pg_statistic", "pg_catalog.pg_statistic_ext_data")
-_POSTGRESQL_REMNANTS = "PostgreSQL's write-ahead log, its archives and base backups, also those of replicas"
+_POSTGRESQL_REMNANTS = "PostgreSQL's write-ahead log, its archives and base backups, including those of replicas"
 
 _SELECT_HAS_OLDER_READERS = sa.text(
     """
@@ -43,13 +44,20 @@ _SELECT_HAS_OLDER_READERS = sa.text(
     ) OR age(CAST(:transaction_id AS xid)) <= coalesce(current_setting('vacuum_defer_cleanup_age', true), '0')::int
     """
 )
-"""Whether PostgreSQL would keep rows that were deleted up to a transaction. A standby's feedback has no database."""
+"""A query that checks whether PostgreSQL must still keep the rows that were deleted up to ``transaction_id``.
+
+The query includes backends without a database name, because they represent hot standby feedback.
+"""
 
 
 def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tuple[str, ...]:
-    """Erase replaced and deleted rows, and their samples. Return the places of the server that may still have them.
+    """Erase replaced and deleted rows, including their samples in the query planner's statistics.
 
-    Raises ``EncryptionKeyError`` if another client prevents it. Calling this again completes the work.
+    Returns:
+        Descriptions of the locations on the database server that may still contain the old data.
+
+    Raises:
+        EncryptionKeyError: Another client prevents the erasure. Call this function again to complete it.
     """
     try:
         if database.is_postgresql:
@@ -57,14 +65,15 @@ def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tu
         if not _try_erase_in_sqlite(database):
             raise _build_error(database, "active readers keep them in the write-ahead log")
     except DBAPIError as error:
-        raise _build_error(database, "it is locked, full or unavailable") from error
+        raise _build_error(database, "the database is locked, full or unavailable") from error
     return ()
 
 
 def delete_stored_diffs(database: Database, environment_id: int, data_sources: Collection[str]) -> None:
-    """Delete the reports of an environment's runs, and the differences in the findings about ``data_sources``.
+    """Delete an environment's sync reports, and the diffs that are stored with findings about ``data_sources``.
 
-    They are masked, but only as far as a value was known to be secret at the time. The runs and findings stay.
+    Reports and diffs may contain secrets, because a value was only masked if it was known to be secret at the time. The
+    sync runs and the findings themselves are kept.
     """
     run_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == environment_id)
     finding_ids = sa.select(FINDINGS.c.id).where(
@@ -79,23 +88,27 @@ def delete_stored_diffs(database: Database, environment_id: int, data_sources: C
 
 
 def erase_deleted_rows(database: Database) -> None:
-    """Erase an SQLite database's free space and log. Raises ``StateError``, after which it can be repeated.
+    """Erase deleted rows from an SQLite database's free space and write-ahead log.
 
-    PostgreSQL is left to its administrator, because rewriting its tables would lock out all masters.
+    This function does nothing for PostgreSQL, where rewriting the tables would block all masters. The database
+    administrator must erase the rows there.
+
+    Raises ``StateError`` if the erasure fails. The call can safely be repeated.
     """
     with suppress(DBAPIError):
         if database.is_postgresql or _try_erase_in_sqlite(database):
             return
     raise StateError(
-        f"the deleted rows of {database.description} were not erased, because it is in use or its disk is full",
+        f"the deleted rows of {database.description} were not erased, because the database is in use"
+        " or its disk is full",
         hint="run `configdb-sync tenant repair`",
     )
 
 
 def _try_erase_in_sqlite(database: Database) -> bool:
-    """Rewrite the file and empty its log. Return False if a reader still needs the log."""
+    """Rewrite the database file and empty its write-ahead log. Return False if a connection still needs the log."""
     with database.connect() as connection:
-        # It exists if somebody ran ANALYZE, and has samples of the indexed addresses.
+        # ANALYZE creates this table, which contains samples of the indexed content addresses.
         connection.exec_driver_sql("DROP TABLE IF EXISTS sqlite_stat4")
         connection.exec_driver_sql("VACUUM")
         is_busy, *_ = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()
@@ -112,19 +125,20 @@ def _erase_in_postgresql(database: Database, tables: TableSet, clock: Clock) -> 
         connection.exec_driver_sql(f"ANALYZE {', '.join(table_names)}")
     if skipped_names:
         names = ", ".join(skipped_names)
-        yield f"deleted rows that only the database's owner may erase, with VACUUM FULL {names}"
+        yield f"deleted rows, until the database's owner erases them with VACUUM FULL {names}"
     yield _POSTGRESQL_REMNANTS
 
 
 def _drop_statistics(connection: Connection, table: EncryptedTable, version_table: str) -> None:
-    """Delete the planner's samples of a table's secret columns, and stop the sampling of the encrypted ones.
+    """Delete the query planner's samples of a table's secret columns, and stop sampling the encrypted columns.
 
-    Only a superuser may delete from ``pg_statistic``, and ANALYZE keeps the samples of a table that is now empty.
-    Setting a column's type drops them and any extended statistics, even if the type stays the same.
+    Only a superuser may delete from ``pg_statistic``, and ANALYZE keeps the samples of a table that has become empty.
+    This function therefore sets each column to its existing type, which makes PostgreSQL drop the samples and any
+    extended statistics.
     """
     lock_schema(connection)
     connection.exec_driver_sql("SET LOCAL lock_timeout = '30s'")  # Every client queues behind a waiting ALTER TABLE.
-    encryption.drop_triggers(connection, table)  # They would prevent setting the type.
+    encryption.drop_triggers(connection, table)  # The triggers would prevent setting the column type.
     for column in table.secret_columns:
         column_type = column.type.compile(connection.dialect)
         connection.exec_driver_sql(f"ALTER TABLE {column.table.name} ALTER {column.name} TYPE {column_type}")
@@ -136,7 +150,7 @@ def _drop_statistics(connection: Connection, table: EncryptedTable, version_tabl
 
 
 def _wait_for_older_readers(database: Database, clock: Clock) -> None:
-    """Wait until nobody can see the replaced rows. Until then, VACUUM FULL would copy them to the new files."""
+    """Wait until no transaction can see the replaced rows, so that VACUUM FULL does not copy them to new files."""
     current_id = sa.text("SELECT (txid_current() % 4294967296)::text")
     parameters = {"transaction_id": database.write(lambda connection: connection.scalar(current_id))}
     deadline = clock.monotonic() + _READER_TIMEOUT_SECONDS
@@ -147,7 +161,7 @@ def _wait_for_older_readers(database: Database, clock: Clock) -> None:
 
 
 def _try_rewrite(connection: Connection, table_name: str) -> bool:
-    """Copy a table's live rows, TOAST data and indexes to new files. Return False if this user may not."""
+    """Copy a table's live rows, TOAST data and indexes to new files. Return False if permission is denied."""
     select_file = sa.text("SELECT pg_relation_filenode(CAST(:name AS regclass))").bindparams(name=table_name)
     old_file = connection.scalar(select_file)
     connection.exec_driver_sql(f"VACUUM FULL {table_name}")  # Without the privilege, this only warns.

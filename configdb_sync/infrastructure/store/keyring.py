@@ -30,10 +30,13 @@ if TYPE_CHECKING:
 
 _SIGNATURE = b"\xc5CS"
 MAGIC = _SIGNATURE + str(formats.CIPHERTEXT.version).encode("ascii")
-"""The prefix of every ciphertext, followed by the key ID. No plaintext (zlib, JSON or a key count) starts with it."""
+"""The bytes that start every ciphertext, before the key ID.
+
+None of the plaintext formats (zlib data, JSON or packed key digests) can start with these bytes.
+"""
 _CIPHERTEXT_VERSION = re.compile(_SIGNATURE + rb"(\d)")
 _KEY_FILE_VERSION = re.compile(rb"format (\d{1,9})\b")
-"""The first line of a key file. Format 1 has no such line."""
+"""Matches the format version on the first line of a key file. Files in format 1 do not have this line."""
 KEY_ID_DIGITS = 8
 _MAX_FILE_BYTES = 1 << 16
 
@@ -43,7 +46,7 @@ class EncryptionKeyError(StateError, DontWrapMixin):
 
 
 class CorruptCiphertextError(EncryptionKeyError, DamagedStateError):
-    """Encrypted data fails its authentication (R8)."""
+    """Encrypted data failed its integrity check (R8)."""
 
 
 @dataclass(frozen=True)
@@ -112,7 +115,7 @@ class Keyring:
         return key.prefix + urlsafe_b64decode(key.fernet.encrypt(content))
 
     def decrypt(self, ciphertext: bytes, description: str) -> bytes:
-        """Decrypt bytes. Raises an ``EncryptionKeyError`` that names their source by ``description``."""
+        """Decrypt bytes, or raise ``EncryptionKeyError``. ``description`` identifies the data in error messages."""
         key_id = get_key_id(ciphertext)
         key = self.find_key(key_id)
         if key is None:
@@ -149,7 +152,7 @@ def is_encrypted(content: bytes) -> bool:
 
 
 def check_ciphertext_version(content: bytes, description: str) -> None:
-    """Raise ``NewerFormatError`` for the ciphertext of a newer version, which must not be mistaken for plaintext."""
+    """Raise ``NewerFormatError`` if data is encrypted in a newer format, so that it is not mistaken for plaintext."""
     if match := _CIPHERTEXT_VERSION.match(content):
         formats.CIPHERTEXT.check_version(int(match[1]), f"the encrypted data in {description}")
 
@@ -160,7 +163,7 @@ def get_key_id(ciphertext: bytes) -> str:
 
 
 def build_missing_key_error(description: str, key_id: str, path: Path | None) -> EncryptionKeyError:
-    """Return the error for a missing key. ``path`` is the key file, or None if none is set."""
+    """Return the error for a missing key. ``path`` is the key file, or None if no key file is configured."""
     if path is None:
         return EncryptionKeyError(
             f"{description} is encrypted with key {key_id}, and no key file is set",
@@ -178,7 +181,8 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
         path,
         "the key file",
         limit=_MAX_FILE_BYTES,
-        hint="restore the key file, which is not in backups, or run `configdb-sync admin encryption create-key FILE`",
+        hint="restore your copy of the key file (backups do not include it); if nothing is encrypted yet,"
+        " run `configdb-sync admin encryption create-key FILE`",
     )
     if match := _KEY_FILE_VERSION.match(content):
         formats.KEY_FILE.check_version(int(match[1]), f"the key file {path}")
@@ -195,7 +199,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
     if not keys:
         raise SettingsError(
             f"the key file {path} has no keys",
-            hint="restore your copy of the file; if nothing is encrypted yet, remove it and run"
+            hint="restore your copy of the file; if nothing is encrypted yet, remove the file and run"
             " `configdb-sync admin encryption create-key FILE`",
         )
     return tuple(keys)
@@ -230,10 +234,12 @@ def add_key(path: Path) -> EncryptionKey:
 
 
 def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> Path:
-    """Move a key from a key file to a file of its own, unless ``check_unused`` raises, and return that file's path.
+    """Move a key out of the key file into a separate file, and return the path of that file.
 
-    The key is kept because no check can find all backups, or other states that share the key file (R8). Raises
-    ``SettingsError``.
+    ``check_unused`` is called first, and raises an exception if the key is still in use. The key is moved rather than
+    deleted, because backups or other state directories that share the key file may still need it (R8).
+
+    Raises ``SettingsError`` if the key is unknown or is the primary key, or if the key file cannot be updated.
     """
     with _lock_for_update(path) as write_keys:
         keys = read_key_file(path)

@@ -1,10 +1,11 @@
-"""Locks that allow one run per environment: a file lock on this machine, and a lease across masters (U14).
+"""Locks that allow one sync per environment at a time (U14).
 
-The kernel releases a file lock when its holder exits.
+A file lock excludes other processes on the same machine. The kernel releases it when its holder exits.
 
-A lease is a row that its holder keeps renewing. A waiting process may take it over once the row has not changed for
-``LEASE_SECONDS`` of its own monotonic time, so wrong clocks do not matter. It does not wait for a holder that is known
-to have exited.
+A *lease* excludes processes on other masters. It is a database row that its holder renews periodically. A waiting
+process may take over the lease if the row has not changed for ``LEASE_SECONDS``. The process measures this period with
+its monotonic clock, so incorrect system clocks do not matter. If the holder is known to have exited, the lease is taken
+over immediately.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.schema import LEASES, read_shared_time
 
 LEASE_SECONDS = 60.0
-"""A lease expires this long after its last renewal. The row stores the expiry time for readers that do not wait."""
+"""The number of seconds after its last renewal at which a lease expires.
+
+The expiry time is also stored in the lease's row, for callers that cannot wait to see whether the lease is renewed.
+"""
 RENEW_INTERVAL_SECONDS = 15.0
 _LEASE_POLL_SECONDS = 1.0
 _LOCK_POLL_SECONDS = 0.2
@@ -59,10 +63,14 @@ class LeaseHolder:
 
 @dataclass
 class Lease:
-    """One holder's claim on the resource ``name``. The holder of an environment's lease is a run ID.
+    """A lock that is stored in the database, and expires unless its holder renews it.
 
-    ``has_exited`` reports whether another holder on this host has exited. With ``trust_expiry``, a lease whose stored
-    expiry time has passed is taken over at once, which suits callers that do not wait.
+    Attributes:
+        name: The name of the locked resource.
+        holder: The ID of this holder. For an environment's lease, this is a run ID.
+        has_exited: A function that returns whether another holder on this host has exited.
+        trust_expiry: Whether to take over a lease immediately if its stored expiry time has passed. This is intended
+            for callers that do not wait.
     """
 
     database: Database
@@ -85,7 +93,7 @@ class Lease:
             )
 
     def acquire(self, wait: float) -> None:
-        """Acquire the lease within ``wait`` seconds. Raises a ``BusyError`` that names the current holder."""
+        """Acquire the lease within ``wait`` seconds. Raises a ``BusyError`` that identifies the current holder."""
         deadline = self.clock.monotonic() + wait
         last_holder: LeaseHolder | None = None
         unchanged_since = 0.0
@@ -102,7 +110,11 @@ class Lease:
             self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining_seconds))
 
     def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
-        """Acquire the lease if it is free or still equals ``stale_holder``. Otherwise return its holder."""
+        """Try to acquire the lease without waiting. Return None on success, and otherwise the current holder.
+
+        ``stale_holder`` is a holder that has stopped renewing. If the stored row still equals it, the lease is taken
+        over.
+        """
         started_at = self.clock.monotonic()
 
         def claim_if_available(connection: Connection) -> LeaseHolder | None:
@@ -196,7 +208,7 @@ def lock_environment(
 ) -> Iterator[Lease]:
     """Hold an environment's file lock and lease. Every operation that changes the environment must do this.
 
-    Waits up to ``wait`` seconds for both together, then raises ``BusyError``.
+    Waits up to ``wait`` seconds in total for the two locks, and then raises ``BusyError``.
     """
     started_at = clock.monotonic()
     with acquire_file_lock(directory, environment_id, wait, clock, holder) as finished_holders:
@@ -210,13 +222,14 @@ def lock_environment(
 def lock_rollout(
     database: Database, directory: Path, environment_id: int, *, holder: str, host: str, clock: Clock
 ) -> Iterator[Lease]:
-    """Hold the locks that allow one rollout per environment, or raise ``BusyError`` at once (U34).
+    """Hold the locks that allow only one rollout per environment at a time (U34).
 
-    They are not the environment's own, because the stages must be able to sync meanwhile.
+    These locks are separate from the locks of ``lock_environment``, because the plugin's stages must be able to sync
+    during a rollout. Raises ``BusyError`` immediately if another rollout is running.
     """
     with ExitStack() as stack:
         try:
-            # `is_rollout_locked` holds the file for a moment.
+            # Wait briefly, because `is_rollout_locked` also acquires the file lock for a moment.
             finished_holders = stack.enter_context(
                 acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, holder, prefix="rollout")
             )
@@ -225,22 +238,24 @@ def lock_rollout(
             lease.acquire(0.0)
         except BusyError:
             raise BusyError(
-                f"another call is deploying environment {environment_id}",
-                hint="try again when it has finished; it may be the plugin's job for newly added nodes",
+                f"another rollout is deploying environment {environment_id}",
+                hint="try again when it has finished; the plugin may have started that rollout automatically"
+                " for newly added nodes",
             ) from None
         with lease.keep_alive():
             yield lease
 
 
 def is_rollout_locked(database: Database, directory: Path, environment_id: int, *, host: str, clock: Clock) -> bool:
-    """Return whether a living process is inside ``lock_rollout``. Raises ``StateError``.
+    """Return whether a running process holds the environment's rollout lock.
 
-    The death of one on this machine shows at once, and that of another master's within ``LEASE_SECONDS``.
+    If the holder has died, this is detected immediately on the same machine, and within ``LEASE_SECONDS`` on other
+    masters. Raises ``StateError`` if the lock cannot be checked.
     """
     query = sa.select(LEASES.c.holder, LEASES.c.host, LEASES.c.until)
     query = query.where(LEASES.c.name == _format_rollout_lease_name(environment_id))
     try:
-        # Another caller of this function holds the file for a moment too.
+        # Wait briefly, because a concurrent call of this function may hold the file lock for a moment.
         with acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout") as holders:
             finished_holders = holders
     except BusyError:
@@ -263,9 +278,16 @@ def acquire_file_lock(
 ) -> Iterator[frozenset[str]]:
     """Hold an environment's file lock in the state directory, waiting up to ``wait`` seconds for it.
 
-    Yields the IDs of the most recent previous holders, which must have exited. ``run_id`` is saved for later ones.
-    ``prefix`` starts the file's name.
-    Raises ``BusyError`` on timeout, and ``StateError`` if the lock file is unusable.
+    Args:
+        run_id: The holder ID to record in the lock file, where later holders can read it.
+        prefix: The prefix of the lock file's name.
+
+    Yields:
+        The IDs of the most recent previous holders. They have released the lock, so they are no longer running.
+
+    Raises:
+        BusyError: The lock was not acquired in time.
+        StateError: The lock file is unusable.
     """
     path = directory / f"{prefix}-{environment_id}.lock"
     try:

@@ -1,8 +1,13 @@
-"""Records of each node's documents: what was uploaded, what the file contained, and the node's original text (U18).
+"""Storage for sync records (U13, U18).
 
-Records are small, because only overridden keys are stored with their values. Before a file is written, its record lists
-both the old and the new content. After the write, it lists only the new one. So the file's content can be recognized
-wherever a run is killed.
+A *sync record* describes one Hiera file of one node as of the last sync: the uploaded document, the file's content, and
+the original text that overrides have replaced. Records are small, because they store values only for overridden keys. A
+key's *base value* is its value without overrides.
+
+Before a sync writes a file, it stores a record that lists both the old and the new content. After the write, the record
+lists only the new content. The next sync can therefore recognize the file even if the previous sync was killed.
+
+Records are stored separately for each *source*, which is the location that the node's files were read from.
 """
 
 from __future__ import annotations
@@ -37,9 +42,13 @@ from configdb_sync.infrastructure.store.schema import FINGERPRINTS, LEASES, NODE
 
 @dataclass(frozen=True)
 class OverriddenKey:
-    """A key whose value in the file may come from an override: the node's own value, and the values that we wrote.
+    """A key whose value in a node's file may come from an override.
 
-    ``unknown_leaves`` have the value that we wrote, but Fuel may have written the same one since (U36).
+    Attributes:
+        node_value: The base value, which is the value without overrides.
+        written_values: The values that configdb-sync has written to the file.
+        unknown_leaves: The nested keys whose base value is uncertain. They contain the value that configdb-sync wrote,
+            but Fuel may have written the same value since (U36).
     """
 
     node_value: JsonOrAbsent
@@ -49,20 +58,25 @@ class OverriddenKey:
 
 @dataclass(frozen=True)
 class Record:
-    """The record of one document of one node.
+    """A sync record: the state of one Hiera file of one node as of the last sync.
 
     Attributes:
-        values_digest: The digest of the last uploaded document. It is empty in a record that was recovered, or taken
-            over from another environment, until a run has synced the document.
-        file_digests: The SHA-256 of the file, or None if it does not exist. There are two while a write is unconfirmed.
-        original_texts: The node's own text for each key that we replaced.
+        values_digest: The digest of the last uploaded document. If the record was recovered or copied from another
+            environment, the digest is empty until the document is synced.
+        file_digests: The SHA-256 of the file, or None for a missing file. While a write is unconfirmed, the tuple
+            contains both the old and the new digest.
+        original_texts: The original text of each key that an override has replaced in the file.
         marks: The types in the file that JSON cannot represent.
-        created: The file exists only because of an override.
-        ambiguous_keys: Keys with a marked value that no record or override explained. Each run examines them again.
-        restored: The record comes from a backup, so the file may have changed since.
-        values_before_edits: The earlier value of each leaf that was changed outside a deployment, and uploaded (U36).
-        awaits_regeneration: For ``globals``: a deployment has changed the base files, and has not reached ``main`` yet.
-        has_kept_changes: The file has changes that the run did not upload, although it matches ``file_digests`` (U42).
+        created: Whether the file exists only because of an override.
+        ambiguous_keys: The keys whose value is marked in the file as an override, but matches no sync record or
+            override. Every sync examines these keys again.
+        restored: Whether the record comes from a backup, in which case the file may have changed since.
+        values_before_edits: The previous value of each key that was edited outside a deployment and then uploaded
+            (U36).
+        awaits_regeneration: Whether Fuel has yet to regenerate ``globals``. This is the case when a deployment has
+            changed the base files but has not reached the ``main`` stage.
+        has_kept_changes: Whether the file contains changes that were not uploaded, even though the file matches
+            ``file_digests`` (U42).
     """
 
     values_digest: str
@@ -79,12 +93,12 @@ class Record:
 
     @property
     def is_plain(self) -> bool:
-        """Whether the file contained only the node's own values."""
+        """Whether the file is known to have contained no overrides."""
         return not (self.overridden or self.ambiguous_keys or self.created or self.restored)
 
 
 class NewerRecord(NamedTuple):
-    """A record that was stored in another environment, or when the node was read from another source."""
+    """A node's most recent sync record for a file, found in another environment or under another source."""
 
     record: Record
     is_other_environment: bool
@@ -92,20 +106,23 @@ class NewerRecord(NamedTuple):
 
 
 EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
-"""The record of a document that does not exist. It is never stored."""
+"""The sync record of a document that does not exist. This record is never stored."""
 
 LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
-"""Stands for a record that is stored but unreadable, so that the file may contain any override (R8)."""
+"""A placeholder for an unreadable sync record. Any value in the node's file may then be an override (R8)."""
 
 
 class _PackedValue(msgspec.Struct, frozen=True):
-    """A large value that is compressed separately, so that the records of all nodes can reuse the result (U13)."""
+    """A large value that is compressed separately, so that it is compressed only once for all nodes."""
 
     packed: bytes
 
 
 _StoredValue: TypeAlias = list[Json] | _PackedValue
-"""A small value is wrapped in a list, which is empty for ``ABSENT``. Up to 0.1.2, large values were stored so too."""
+"""The stored form of a value: ``[value]`` if small, ``_PackedValue`` if large, or ``[]`` for ``ABSENT``.
+
+Releases up to 0.1.2 also stored large values as ``[value]``.
+"""
 
 
 class _StoredKey(msgspec.Struct, omit_defaults=True):
@@ -117,7 +134,7 @@ class _StoredKey(msgspec.Struct, omit_defaults=True):
 
 
 class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
-    """The stored form of a ``Record``. Each original text is followed by its replacement digests."""
+    """The stored form of a ``Record``. Each entry of ``original_texts`` is ``[text, *replacement digests]``."""
 
     values_digest: str
     file_digests: tuple[str | None, ...]
@@ -133,7 +150,7 @@ class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=Tr
 
 
 def encode_record(record: Record) -> bytes:
-    """Serialize a record for storage."""
+    """Serialize a sync record for storage."""
     stored_record = _StoredRecord(
         values_digest=record.values_digest,
         file_digests=record.file_digests,
@@ -158,7 +175,7 @@ def encode_record(record: Record) -> bytes:
 
 
 def decode_record(body: bytes) -> Record:
-    """Reverse ``encode_record``. Return ``LOST_RECORD`` if the record is damaged."""
+    """Deserialize a sync record. Return ``LOST_RECORD`` if the record is damaged."""
     try:
         return _build_record(msgspec.convert(verify_checksum(decompress_json(body)), _StoredRecord))
     except (TypeError, ValueError, msgspec.ValidationError):
@@ -219,15 +236,19 @@ _UNPACK_LOCK = threading.Lock()
 
 
 def _unpack_value(stored_value: _PackedValue) -> Json:
-    """Return a value that other records share. The cache is keyed by the stored bytes, so it hides no damage."""
-    # Without the lock, each thread of a run would parse its first node's value, and hold a copy of it.
+    """Decompress a large value. The result is cached, and is shared between sync records.
+
+    The cache is keyed by the stored bytes, so a damaged value is still detected.
+    """
+    # Without the lock, all threads would miss the cache at the start of a sync, and each would parse its own copy.
     with _UNPACK_LOCK:
         if stored_value.packed not in _UNPACKED_VALUES:
             _UNPACKED_VALUES[stored_value.packed] = decompress_json(stored_value.packed)["value"]
         return _UNPACKED_VALUES[stored_value.packed]
 
 
-# A run executes these for every node, and building a statement takes longer than executing it.
+# These statements are built only once, because a sync executes them for every node, and building a statement takes
+# longer than executing it.
 _IS_OF_NODE = RECORDS.c.node == sa.bindparam("node")
 _IS_IN_SCOPE = sa.and_(RECORDS.c.source == sa.bindparam("source"), RECORDS.c.environment == sa.bindparam("environment"))
 _SELECT_LOCAL_RECORDS = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(_IS_IN_SCOPE, _IS_OF_NODE)
@@ -237,7 +258,7 @@ _INSERT_RECORD = sa.insert(RECORDS)
 
 
 class RecordStore:
-    """Stores the records of one environment's nodes from one source in the state database."""
+    """Reads and writes sync records in the state database, for one environment and one source of node files."""
 
     def __init__(self, database: Database, source: str, environment_id: int, run_id: str) -> None:
         self._database = database
@@ -245,11 +266,11 @@ class RecordStore:
         self._run_id = run_id
 
     def load(self, node_id: str) -> dict[str, Record]:
-        """Return the node's records by data source."""
+        """Return the node's sync records, keyed by data source."""
         return {data_source: decode_record(body) for data_source, body in self._read_bodies(node_id).items()}
 
     def compute_digest(self, node_id: str) -> str:
-        """Return a digest that changes when one of the node's records is replaced, damaged or lost."""
+        """Return a digest that changes when one of the node's sync records is replaced, damaged or lost."""
         return combine_digests(
             (name, hashlib.sha256(body).hexdigest()) for name, body in self._read_bodies(node_id).items()
         )
@@ -260,9 +281,10 @@ class RecordStore:
         return {row.data_source: row.body for row in rows}
 
     def load_newer(self, node_id: str) -> dict[str, NewerRecord]:
-        """Return the node's records from other environments and sources, by data source, where they are the newest.
+        """Return the node's sync records from other environments or sources that are newer than this store's.
 
-        A node that has moved, or that is read from elsewhere, still has the values that we wrote in its files (U18).
+        If a node moves to another environment or is read from another source, its files still contain the overrides
+        that earlier syncs wrote. The result is keyed by data source.
         """
         rows = self._database.read(lambda connection: connection.execute(_SELECT_ALL_RECORDS, {"node": node_id}).all())
         newest_rows = {row.data_source: row for row in rows}
@@ -274,7 +296,10 @@ class RecordStore:
         }
 
     def save(self, node_id: str, records: Mapping[str, Record]) -> None:
-        """Atomically replace the node's records for the given data sources. ``EMPTY_RECORD`` deletes one."""
+        """Atomically replace the node's sync records for the given data sources.
+
+        To delete a record, pass ``EMPTY_RECORD`` for its data source.
+        """
         if not records:
             return
         common_values = {**self._scope, "node": node_id, "run": self._run_id}
@@ -315,13 +340,13 @@ class RecordStore:
         self._database.write(replace_rows)
 
     def load_fingerprints(self) -> dict[str, bytes]:
-        """Return each node's fingerprint, which lets a run skip the node if nothing has changed, by node ID."""
+        """Return the fingerprints by node ID. A fingerprint lets a sync skip a node if nothing has changed."""
         query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._build_scope_filter(FINGERPRINTS))
         rows = self._database.read(lambda connection: connection.execute(query).all())
         return {row.node: row.body for row in rows}
 
     def save_fingerprints(self, fingerprints: Mapping[str, bytes]) -> None:
-        """Store the fingerprints of nodes that are in sync, given by node ID."""
+        """Store the fingerprints that let the next sync skip unchanged nodes. The mapping is keyed by node ID."""
         if not fingerprints:
             return
         rows = [{**self._scope, "node": node_id, "body": body} for node_id, body in fingerprints.items()]
@@ -338,9 +363,9 @@ class RecordStore:
 
 
 def mark_records_restored(database: Database) -> None:
-    """Mark all records as restored from a backup, so possibly older than the files. No run may be active.
+    """Mark all sync records as restored from a backup, which means that they may be older than the nodes' files.
 
-    Also deletes all fingerprints and leases, which are out of date too.
+    Also delete all fingerprints and leases, which are out of date. Do not call this function while a sync is running.
     """
 
     def mark_all_rows(connection: Connection) -> None:
@@ -354,7 +379,7 @@ def mark_records_restored(database: Database) -> None:
 def update_records(
     database: Database, environment_id: int, data_sources: Collection[str], update: Callable[[Record], Record]
 ) -> None:
-    """Replace all nodes' records of some data sources with the results of ``update``, in one transaction."""
+    """Apply ``update`` to every node's sync records for the given data sources, in one transaction."""
     condition = sa.and_(RECORDS.c.environment == environment_id, RECORDS.c.data_source.in_(list(data_sources)))
     database.write(lambda connection: _update_rows(connection, condition, update))
 
@@ -367,9 +392,10 @@ def _update_rows(connection: Connection, condition: sa.ColumnElement[bool], upda
 
 
 def load_environment_records(database: Database, environment_id: int) -> dict[str, dict[str, dict[str, Record]]]:
-    """Return all records of an environment, by node ID, source (where the files were read from) and data source.
+    """Return all sync records of an environment, as ``result[node ID][source][data source]``.
 
-    A node that was seen but has no records appears with an empty mapping for its source.
+    The source is the location that the files were read from. A known node without records has an empty mapping for its
+    source.
     """
     nodes_query = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment_id)
     records_query = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
@@ -400,7 +426,7 @@ def load_edited_keys(database: Database, environment_id: int, node_id: str) -> s
 
 
 def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:
-    """Return all FQDNs that runs have recorded for each node of an environment, by node ID."""
+    """Return all FQDNs that syncs have recorded for each node of an environment, by node ID."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id)
     rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
     fqdns: dict[str, tuple[str, ...]] = {}
@@ -412,7 +438,10 @@ def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, 
 def delete_node_records(
     database: Database, environment_id: int, node_id: str, sources: Iterable[str], data_sources: Iterable[str]
 ) -> None:
-    """Delete a node's records for these sources and data sources. Forget the node in each source that has none left."""
+    """Delete a node's sync records for the given sources and data sources.
+
+    If no records remain for a source, the node is also removed from the known nodes of that source.
+    """
     source_names, data_source_names = list(sources), list(data_sources)
 
     def delete_rows(connection: Connection) -> None:

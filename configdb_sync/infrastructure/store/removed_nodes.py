@@ -1,9 +1,10 @@
-"""Which of an environment's known nodes no longer exist. This is the only place that says so (U29, U35).
+"""The authoritative list of the nodes that have been removed from an environment (U29, U35).
 
-A node is *removed* once Nailgun's list of the environment lacks it, or ``node forget`` has forgotten it.
-Silence proves nothing, so a node that is offline, unreadable or merely not found still exists. A removed node is not
-counted, planned or shown, but the mark deletes nothing. It ends when Nailgun lists the node again or, without Nailgun,
-when a sync finds it.
+A node is marked as *removed* when it disappears from Nailgun's node list for the environment, or when the operator runs
+``node forget``. A node that is offline, unreadable or not found by a sync is not considered removed.
+
+A removed node is excluded from counts, plans and output, but its data is not deleted. The mark is cleared when Nailgun
+lists the node again. If Nailgun is not used, the mark is cleared when a sync finds the node.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ class RemovedNodeStore:
         return self._read_ids(select_removed_ids(self.environment_id))
 
     def find_unlisted(self, listed_ids: Collection[str], stored_ids: Iterable[str] = ()) -> frozenset[str]:
-        """Return the removed nodes, given Nailgun's list. ``stored_ids`` are nodes that only ConfigDB may know."""
+        """Return the IDs of the known nodes that are missing from Nailgun's node list, ``listed_ids``.
+
+        The known nodes are the nodes in the state database, plus ``stored_ids``, which may exist only in ConfigDB.
+        """
         tables = (NODES, RECORDS, OPEN_PROBLEMS, TRACKED_NODES, REMOVED_NODES, FINDINGS)
         queries = [
             sa.select(table.c.node).where(table.c.environment == self.environment_id, table.c.node != "")
@@ -51,7 +55,7 @@ class RemovedNodeStore:
         return self._read_ids(sa.union(*queries)).union(stored_ids).difference(listed_ids)
 
     def update(self, removed_ids: Collection[str], existing_ids: Collection[str] = ()) -> None:
-        """Mark some nodes as removed, and others as existing."""
+        """Mark the nodes in ``removed_ids`` as removed, and clear the mark for the nodes in ``existing_ids``."""
         query = select_removed_ids(self.environment_id)
 
         def write_rows(connection: Connection) -> None:

@@ -1,6 +1,7 @@
-"""The journal that a run writes while it works, and queries for active and past runs (U14, U17, S8).
+"""The journal in which a sync run records its progress, and queries for active and past runs (U14, U17, S8).
 
-Each node's result is stored within a second or two, so that the next run can continue where a killed one stopped.
+Each node's result is stored within a second or two. If a sync is killed, the next sync can therefore continue with the
+remaining nodes (F5).
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from configdb_sync.infrastructure.store.schema import (
 DONE = "done"
 FAILED = "failed"
 WAITING = "waiting"
-"""In place of a node's outcome: the run has selected the node, and has neither processed it nor ended."""
+"""The placeholder outcome of a node that an unfinished sync has selected but has not processed yet."""
 DIED = "DIED"
 INTERRUPTED = "INTERRUPTED"
 RUNNING = "RUNNING"
@@ -51,10 +52,13 @@ _HAS_SYNCED_A_NODE = sa.exists().where(
 
 @dataclass(frozen=True)
 class RunInfo:
-    """The facts about a run that are known when it starts.
+    """The details of a sync run that are known when it starts.
 
-    ``stage`` is the stage that started it, if any. ``environment_name`` is the name in the Fuel UI, if Nailgun is used.
-    ``deployment`` is the transaction that was running when a stage began: 0 if there was none, and None if unknown.
+    Attributes:
+        stage: The plugin stage that started the sync, if any.
+        environment_name: The environment's name in the Fuel UI, if Nailgun is used.
+        deployment: The ID of the Fuel transaction that was running when the stage began. It is 0 if no transaction was
+            running, and None if unknown.
     """
 
     id: str
@@ -78,7 +82,7 @@ class Problem:
 
     @classmethod
     def from_error(cls, error: ConfigDBSyncError, environment_id: int) -> Self:
-        """Describe a node's error with its file and its advice, whether a sync or the watch has found it."""
+        """Convert a node's error from a sync or the watcher to a problem. The message includes the file and hint."""
         text = add_environment(str(replace(error, node=None)), environment_id)
         return cls(error.data_source, shorten_message(text))
 
@@ -107,7 +111,10 @@ class RunJournal:
         self._lock = threading.Lock()
 
     def begin(self) -> None:
-        """Record the start. The caller holds the environment's lock, so other unfinished runs are marked as dead."""
+        """Record the start of the run, and mark the environment's other unfinished runs as dead.
+
+        The caller must hold the environment lock, which guarantees that no other run is active.
+        """
         run_info = self._run_info
         open_runs = sa.and_(RUNS.c.environment == run_info.environment, RUNS.c.outcome.is_(None))
 
@@ -137,9 +144,10 @@ class RunJournal:
         return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
     def record_selection(self, node_ids: Collection[str]) -> None:
-        """Record the nodes that the run will process, so that its progress or death says nothing about others (S8).
+        """Mark the nodes that this sync will process as waiting.
 
-        They stop waiting for a run that has died, so a node waits for at most one run.
+        Only the status of these nodes is affected while the sync is running, or if it dies. If a node is still waiting
+        for a sync that has died, the old entry is deleted, so each node waits for at most one sync.
         """
         waiting_nodes = (RunNode(node_id, WAITING, uploads=0, writes=0, problems=0) for node_id in node_ids)
         rows = [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]
@@ -173,10 +181,12 @@ class RunJournal:
         node_ids: Iterable[str],
         keep_runs: int,
     ) -> None:
-        """Record the outcome and report, and delete all but the ``keep_runs`` newest runs.
+        """Record the run's outcome and report, and delete all but the ``keep_runs`` newest runs.
 
-        ``totals`` has values for columns of ``RUNS``. ``node_ids`` lists all nodes of the source, and the open problems
-        of any other nodes are deleted.
+        Args:
+            totals: The run's totals, keyed by their column names in ``RUNS``.
+            node_ids: All nodes that exist in the source. After a sync of all nodes, the open problems of nodes that are
+                not in this list are deleted.
         """
         current_node_ids = set(node_ids)
 
@@ -261,7 +271,7 @@ class RunJournal:
     def _delete_old_runs(self, connection: Connection, keep_runs: int) -> None:
         in_environment = RUNS.c.environment == self._run_info.environment
         run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc())
-        # This run determines the default source, so no number of failures may push it out.
+        # Always keep the last run that synced a node, because it determines the default source of node files.
         last_synced_id = connection.scalar(run_ids.where(_HAS_SYNCED_A_NODE).limit(1))
         old_run_ids = run_ids.offset(max(keep_runs, 1))
         for table, run_column in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
@@ -306,12 +316,15 @@ class LocalProcesses:
     exists: Callable[[int], bool] = process_exists
 
     def may_be_running(self, host: str, pid: int) -> bool:
-        """Return false only for a process on this host that has exited. For other hosts, only the lease can tell."""
+        """Return whether a process may still be running.
+
+        A process on another host cannot be checked, so the result is then True, and the caller must check the lease.
+        """
         return host != self.host or self.exists(pid)
 
 
 class RunStore:
-    """Queries runs. An unfinished run counts as running while it holds its lease, and as dead otherwise."""
+    """Queries sync runs. An unfinished run is reported as running if it holds its lease, and as dead otherwise."""
 
     def __init__(self, database: Database, clock: Clock, processes: LocalProcesses | None = None) -> None:
         self._database = database
@@ -342,12 +355,12 @@ class RunStore:
         return self._fetch_runs(query)
 
     def list_stages(self, environment_id: int) -> list[StoredRun]:
-        """Return the stored runs of an environment's stages, oldest first."""
+        """Return the syncs that the plugin's stages have run in an environment, oldest first."""
         is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None))
         return self._fetch_runs(sa.select(RUNS).where(is_stage).order_by(RUNS.c.number))
 
     def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
-        """Return the latest run of each of these environments that has one."""
+        """Return the latest run of each environment, keyed by ID. Environments without runs are omitted."""
         other_runs = RUNS.alias("other")
         latest_number = sa.select(sa.func.max(other_runs.c.number)).where(
             other_runs.c.environment == RUNS.c.environment
@@ -367,7 +380,7 @@ class RunStore:
         return {row.run: row.node_count for row in self._fetch_rows(query)}
 
     def get_environment_name(self, environment_id: int) -> str | None:
-        """Return an environment's name in the Fuel UI as of the last run that asked Nailgun, or None."""
+        """Return an environment's name in the Fuel UI as of the last sync that queried Nailgun, or None."""
         name = RUNS.c.environment_name
         query = sa.select(name).where(RUNS.c.environment == environment_id, name.is_not(None))
         return self._database.read(lambda connection: connection.scalar(query.order_by(RUNS.c.number.desc()).limit(1)))
@@ -378,7 +391,10 @@ class RunStore:
         return [row.environment for row in self._fetch_rows(query)]
 
     def list_synced_environments(self) -> set[int]:
-        """Return the environments in which a run has synced a node. A run with a mistyped ID has not."""
+        """Return the IDs of the environments in which at least one node has been synced.
+
+        This excludes an environment ID that was only recorded because a user mistyped it.
+        """
         return set(filter(self.get_last_sync_times, self.list_environments()))
 
     def list_sources(self, environment_id: int) -> list[str]:
@@ -407,7 +423,10 @@ class RunStore:
         return {row.node: row.outcome for row in self._fetch_rows(query)}
 
     def get_awaited_runs(self, environment_id: int) -> dict[str, StoredRun]:
-        """Return the active or dead run that has selected a node but not processed it, by node ID."""
+        """Return the sync run that each node is waiting for, keyed by node ID.
+
+        A node is waiting if a running or dead sync has selected the node but has not processed it.
+        """
         is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
         runs_query = sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)
         runs = {run.id: run for run in self._fetch_runs(runs_query)}
@@ -422,7 +441,7 @@ class RunStore:
         return next((run for run in self._fetch_runs(query) if run.outcome == RUNNING), None)
 
     def find(self, name: str, environment_id: int | None = None) -> StoredRun:
-        """Return the run whose ID starts with ``name``, or the latest run for ``last``.
+        """Return the run whose ID starts with ``name``, or the latest run if ``name`` is ``"last"``.
 
         Raises ``SettingsError`` unless exactly one run matches.
         """
@@ -437,7 +456,7 @@ class RunStore:
             scope = "" if environment_id is None else f" in environment {environment_id}"
             raise SettingsError(f"there is no run {name[:60]!r}{scope}", hint=hint)
         if len(runs) > 1:
-            raise SettingsError(f"several runs start with {name[:60]!r}", hint=hint)
+            raise SettingsError(f"several run IDs start with {name[:60]!r}", hint=hint)
         return runs[0]
 
     def list_nodes(self, run_id: str) -> list[RunNode]:
@@ -449,7 +468,7 @@ class RunStore:
         return sorted(run_nodes, key=lambda run_node: natural_sort_key(run_node.node))
 
     def get_report(self, run_id: str) -> Mapping[str, Any] | None:
-        """Return a run's report in the formats ``json``, ``text`` and ``markdown``, or None if it has none."""
+        """Return a run's report in the ``json``, ``text`` and ``markdown`` formats, or None if it is missing."""
         query = sa.select(RUN_REPORTS.c.body).where(RUN_REPORTS.c.run == run_id)
         body = self._database.read(lambda connection: connection.execute(query).scalar())
         return None if body is None else decompress_json(body)
@@ -465,7 +484,8 @@ class RunStore:
         return self._database.read(read_runs)
 
     def _list_lease_holders(self, connection: Connection) -> frozenset[str]:
-        # An expiry time too far in the future was written under a different clock. A live run would have renewed it.
+        # Ignore an expiry time that is too far in the future: it was written when the clock had a different setting,
+        # and an active run would have renewed its lease since.
         now = read_shared_time(connection, self._clock)
         is_valid = LEASES.c.until.between(now, now + LEASE_SECONDS)
         return frozenset(connection.execute(sa.select(LEASES.c.holder).where(is_valid)).scalars())

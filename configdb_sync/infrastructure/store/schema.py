@@ -1,4 +1,6 @@
-"""The tables of the state database. Migrations create them, and a test checks that the two agree.
+"""The tables of the state database.
+
+Migrations create the tables, and a test checks that the result matches these definitions.
 
 Times are seconds since the epoch. The tenant tables are in ``tenant_schema``.
 """
@@ -18,7 +20,7 @@ NAMING_CONVENTION = {
     "ix": "ix_%(table_name)s_%(column_0_N_name)s",
     "ck": "ck_%(table_name)s_%(constraint_name)s",
 }
-"""The names of constraints and indexes that are not named explicitly, for both tables and migrations."""
+"""The default naming patterns for constraints and indexes, shared by the table definitions and the migrations."""
 
 metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 
@@ -155,7 +157,7 @@ FINDINGS = sa.Table(
     sa.Column("notification", sa.Integer),
     sa.Index("findings_by_environment", "environment", "resolved_at"),
 )
-"""The findings of the watch (U29). ``notification`` is the ID of the finding's unread notification in the Fuel UI."""
+"""The watcher's findings (U29). ``notification`` is the ID of the finding's unread notification in the Fuel UI."""
 
 FINDING_CHANGES = sa.Table(
     "finding_changes",
@@ -163,7 +165,7 @@ FINDING_CHANGES = sa.Table(
     sa.Column("finding", sa.String(32), primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
-"""For findings about a file, the differences, with one line per key."""
+"""The diff for each finding that concerns a file, with one line per changed key."""
 
 WATCH_ROUNDS = sa.Table(
     "watch_rounds",
@@ -178,7 +180,10 @@ WATCH_ROUNDS = sa.Table(
     sa.Column("overrides", sa.Integer),
     sa.Column("expiring", sa.Integer),
 )
-"""Each environment's last watch round. ``last_completed`` and the counts come from the last round with a plan."""
+"""The result of each environment's last watch cycle.
+
+``last_completed`` and the counts come from the last cycle that was able to compute a sync plan.
+"""
 
 FINGERPRINTS = sa.Table(
     "fingerprints",
@@ -203,7 +208,10 @@ TRACKED_NODES = sa.Table(
     sa.Column("removed", sa.Integer, nullable=False),
     sa.Column("unknown", sa.Integer, nullable=False),
 )
-"""Which keys are pending and deployed on a node (U34). ``stamp`` is a random number that changes with the row."""
+"""The deployment state of each node's overridden keys, such as pending or deployed (U34).
+
+``stamp`` is a random number that changes whenever the row is updated.
+"""
 
 ROLLOUTS = sa.Table(
     "rollouts",
@@ -211,7 +219,7 @@ ROLLOUTS = sa.Table(
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
-"""The transaction that ``deploy`` is following in each environment (U34)."""
+"""The rollout journal of each environment, which includes the Fuel transaction that ``deploy`` is monitoring (U34)."""
 
 
 ENCRYPTED_TABLES = (
@@ -242,7 +250,10 @@ def get_next_number(connection: Connection, column: sa.Column[int]) -> int:
 
 
 def read_shared_time(connection: Connection, clock: Clock) -> float:
-    """Return the epoch time that all masters share: the database server's, or the local one for SQLite."""
+    """Return the current Unix time from a clock that all masters share.
+
+    With PostgreSQL, this is the database server's clock. With SQLite, it is the local clock.
+    """
     if connection.dialect.name == "sqlite":
         return clock.now().timestamp()
     return float(connection.execute(sa.select(sa.extract("epoch", sa.func.clock_timestamp()))).scalar_one())

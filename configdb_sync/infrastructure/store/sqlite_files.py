@@ -1,7 +1,8 @@
-"""The files of an SQLite database, and how to tell a new database from a lost one (R8).
+"""Create SQLite database files, and detect a database that has been deleted or emptied (R8).
 
-SQLite treats a missing or empty file as a new database. Here, a database file is never empty, and its lock file is
-never deleted. So an empty file, or a lock file without a database, shows that data was lost.
+SQLite treats a missing or empty file as a new database, which would hide data loss. configdb-sync therefore never
+creates an empty database file, and never deletes a database's lock file. An empty database file, or a lock file without
+a database, shows that data was lost.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ LOCK_SUFFIX = ".lock"
 WAL_SUFFIX = "-wal"
 SHARED_MEMORY_SUFFIX = "-shm"
 JOURNAL_SUFFIXES = (WAL_SUFFIX, SHARED_MEMORY_SUFFIX, "-journal")
-"""The endings of the files that SQLite keeps next to a database."""
+"""The suffixes of the files that SQLite keeps next to a database."""
 
 
 def add_suffix(path: Path, suffix: str) -> Path:
@@ -30,12 +31,12 @@ def add_suffix(path: Path, suffix: str) -> Path:
 
 
 def build_sqlite_url(path: Path) -> sa.URL:
-    """Return the URL of the database in a file."""
+    """Return the URL of the SQLite database at ``path``."""
     return sa.URL.create("sqlite", database=str(path))
 
 
 def has_database(url: sa.URL, description: str) -> bool:
-    """Return whether a database has been created. One on a server is assumed to exist.
+    """Return whether a database has been created. A PostgreSQL database is assumed to exist.
 
     Raises ``DamagedDatabaseError`` if its file was deleted or emptied, and ``StateError`` if the path is unusable.
     """
@@ -43,7 +44,8 @@ def has_database(url: sa.URL, description: str) -> bool:
         return True
     path = Path(url.database or "")
     try:
-        # These files are created after the database. Looking for them first is safe while another process creates it.
+        # The lock and WAL files are created after the database file. Check them first, so that a database that another
+        # process is just creating is not reported as missing.
         has_existed = any(add_suffix(path, suffix).exists() for suffix in (LOCK_SUFFIX, WAL_SUFFIX))
         size = path.stat().st_size if path.exists() else None
     except OSError as error:
@@ -56,7 +58,7 @@ def has_database(url: sa.URL, description: str) -> bool:
 
 
 def create_database(path: Path, description: str) -> None:
-    """Atomically create a database without tables, unless another process is faster. Raises ``StateError``."""
+    """Atomically create a database without tables, unless it already exists. Raises ``StateError``."""
     try:
         # The file gets mode 0600, because it will contain passwords. SQLite's other files inherit the mode.
         with tempfile.NamedTemporaryFile(prefix=f".{path.name}.", dir=path.parent) as file:

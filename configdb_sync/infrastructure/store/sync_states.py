@@ -1,4 +1,8 @@
-"""The sync state of an environment's data sources, per node and overall, derived from the run history (S2, S8)."""
+"""The sync states of an environment's data sources, derived from the sync history (S2, S8).
+
+``read_source_states`` returns one overall state per data source. ``read_matrix`` returns the *sync matrix*, a table of
+states with one row per node and one column per data source.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECO
 
 _MAX_PROBLEMS_LISTED = 3
 _MAX_RUNS_SEARCHED = 20
-"""How many runs to search for the last one that processed a node."""
+"""The number of recent runs to search when looking for a node's last sync."""
 
 
 class SyncState(Enum):
@@ -35,17 +39,17 @@ class SyncState(Enum):
 
 @dataclass(frozen=True)
 class SourceState:
-    """A data source's state. ``details`` names the active run or the problems, and contains no secrets."""
+    """A data source's state. ``details`` describes the active sync or the problems, and contains no secrets."""
 
     state: SyncState
     details: str = ""
 
 
 def read_source_states(database: Database, run_store: RunStore, environment_id: int) -> dict[str, SourceState]:
-    """Return the state of every data source that has a record or an open problem.
+    """Return the state of every data source that has a sync record or an open problem.
 
-    The state is BUILD while a run is active. It is ERROR if the last run died, or if the data source or a node that has
-    it failed when last processed. Otherwise it is ACTIVE.
+    The state is BUILD while a sync is running. It is ERROR if the last sync died, or if the data source or one of its
+    nodes failed when it was last synced. Otherwise it is ACTIVE.
     """
     active_run = run_store.find_running(environment_id)
     _, documents, problems = database.read(
@@ -62,11 +66,11 @@ def read_source_states(database: Database, run_store: RunStore, environment_id: 
     states = {}
     for data_source, known_ids in node_ids_by_data_source.items():
         node_ids = known_ids - removed_ids
-        # A later run for other nodes does not make up for the nodes that a killed run has left.
+        # A killed sync remains an error for the nodes that it did not process, even after a later sync of other nodes.
         dead_run_ids = last_dead_ids | {dead_runs[node_id].id for node_id in node_ids & dead_runs.keys()}
         problem_texts = [f"run {run_id} died" for run_id in sorted(dead_run_ids)]
         for node_id in sorted(node_ids & problems.keys(), key=natural_sort_key):
-            # A problem without a data source is one of the whole node, so it counts for all that the node has.
+            # A problem without a data source affects the whole node, so it applies to all of the node's data sources.
             messages = [problem.message for problem in problems[node_id] if problem.data_source in {data_source, None}]
             problem_texts += [f"node {node_id}: {message}" for message in messages]
         states[data_source] = _build_source_state(problem_texts)
@@ -76,7 +80,7 @@ def read_source_states(database: Database, run_store: RunStore, environment_id: 
 def _group_nodes_by_data_source(
     documents: Mapping[str, Collection[str]], problems: Mapping[str, Sequence[Problem]]
 ) -> dict[str, set[str]]:
-    """Return the IDs of the nodes that have a record or a problem in each data source, sorted by data source."""
+    """Map each data source, in sorted order, to the IDs of the nodes that have a sync record or a problem for it."""
     node_ids_by_data_source: dict[str, set[str]] = defaultdict(set)
     for node_id, data_sources in documents.items():
         for data_source in data_sources:
@@ -98,9 +102,9 @@ def _build_source_state(problem_texts: Sequence[str]) -> SourceState:
 
 
 class NodeRow(NamedTuple):
-    """One node's row in the matrix, with the last run that processed it and its problems.
+    """One row of a ``SyncMatrix``: a node's sync states, its last sync run and its problems.
 
-    ``states`` is in the order of the matrix's data sources, with None where the node has no such file.
+    ``states`` is in the order of ``SyncMatrix.data_sources``. An entry is None if the node does not have that file.
     """
 
     node: str
@@ -124,10 +128,11 @@ class SyncMatrix:
 
 @dataclass(frozen=True)
 class MatrixInput:
-    """The input of ``build_matrix``.
+    """The input of ``build_matrix``. All mappings are keyed by node ID.
 
-    The mappings are keyed by node ID. ``runs`` is newest first, and has each run's outcome for each node.
-    ``awaited_runs`` has the run that has selected a node but not processed it.
+    Attributes:
+        runs: Recent sync runs, newest first, each paired with its outcomes by node ID.
+        awaited_runs: For each waiting node, the sync run that has selected the node but has not processed it.
     """
 
     fqdns: Mapping[str, str | None]
@@ -138,10 +143,10 @@ class MatrixInput:
 
 
 def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
-    """Return a cheap value that changes whenever the environment's matrix may have changed.
+    """Return a value that is cheap to compute and changes whenever the environment's ``SyncMatrix`` may change.
 
-    The matrix changes only through runs and the removal of nodes. So the value consists of the latest run, its
-    progress, the removed nodes, and the row counts of the underlying tables.
+    Only syncs and node removals affect the matrix. The value therefore consists of the latest sync run, its progress,
+    the removed nodes, and the row counts of the underlying tables.
     """
     latest_runs = run_store.list_recent(environment_id, limit=1)
     count_queries = [
@@ -163,9 +168,11 @@ def read_matrix(
     data_sources: Collection[str],
     watch_problems: Mapping[str, Sequence[Problem]] | None = None,
 ) -> SyncMatrix:
-    """Return an environment's matrix of existing nodes, for ``data_sources`` and all others that have records.
+    """Return the sync state of each data source on each node of an environment, omitting removed nodes.
 
-    ``watch_problems`` are the failures that the watch has found, by node ID. They count like those of a sync.
+    Args:
+        data_sources: Data sources to include even if they have no sync records.
+        watch_problems: The failures that the watcher has found, by node ID. They are treated like sync failures.
     """
     fqdns, documents, problems = database.read(
         lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
@@ -183,10 +190,10 @@ def read_matrix(
 
 
 def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collection[str] = ()) -> SyncMatrix:
-    """Build the matrix from what the state holds about an environment.
+    """Compute the sync state of each data source on each node, using data from the state database.
 
-    A document is BUILD if its node is waiting for an active run. It is ERROR if the document or its node failed
-    when last processed, or if the last run that selected the node died before it. Otherwise it is ACTIVE.
+    The state is BUILD if the node is waiting for a running sync. It is ERROR if the data source or the whole node
+    failed in the node's last sync, or if that sync died before it processed the node. Otherwise it is ACTIVE.
     """
     data_source_names = set(data_sources)
     data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}
@@ -219,7 +226,11 @@ def _build_row(
     inputs: MatrixInput,
     compute_states: Callable[[tuple[str, ...], frozenset[str | None], SyncState | None], _States],
 ) -> NodeRow:
-    """Return a node's row. ``compute_states`` takes its data sources, the failed ones, and a state for all, or None."""
+    """Build a node's row of the sync matrix.
+
+    ``compute_states`` receives the node's data sources, its failed data sources, and an optional state that applies to
+    the whole node.
+    """
     documents, problems = inputs.documents.get(node_id, ()), tuple(inputs.problems.get(node_id, ()))
     node_state = None
     if awaited_run := inputs.awaited_runs.get(node_id):
@@ -266,7 +277,7 @@ def _read_fqdns_sources_and_problems(
 def _list_last_runs_of_nodes(
     run_store: RunStore, environment_id: int, node_ids: set[str]
 ) -> list[tuple[StoredRun, Mapping[str, str]]]:
-    """Return the latest run, plus the earlier runs that were the last to process one of ``node_ids``."""
+    """Return the environment's latest run, and the latest run of each node in ``node_ids``, with their outcomes."""
     runs: list[tuple[StoredRun, Mapping[str, str]]] = []
     remaining_node_ids = set(node_ids)
     for run in run_store.list_recent(environment_id, _MAX_RUNS_SEARCHED):

@@ -1,9 +1,11 @@
-"""The tenant tables. They are kept apart from ``schema`` because few commands need them.
+"""The tenant tables. They are separate from ``schema`` because few commands need them.
 
-A *holding* is one tenant's share of one environment. Data sources belong to a holding, so moving an environment usually
-updates a single row. Holdings and tenants store counters of their data sources by status. ``version`` increases
-whenever a row's representation changes, and ``tag`` whenever its move preview does. Times are microseconds since 1970,
-UTC.
+A *holding* is the group of data sources that one tenant owns in one environment. Data sources belong to a holding, so
+moving an environment to another tenant usually updates a single row. Holdings and tenants store the number of their
+data sources in each status.
+
+The ``version`` column increases whenever the object's API representation changes. The ``tag`` column increases whenever
+the preview of moving the object changes. Times are microseconds since 1970, UTC.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from configdb_sync.infrastructure.store.schema import build_id_type, metadata
 
 
 def build_code_point_text_type() -> TypeEngine[str]:
-    """Return a text type that compares and sorts by code point in both databases (T1)."""
+    """Return a text type that compares and sorts by code point in both SQLite and PostgreSQL (T1)."""
     return sa.Text().with_variant(sa.Text(collation="C"), "postgresql")
 
 
@@ -73,8 +75,8 @@ HOLDINGS = sa.Table(
     *_build_status_and_version_columns(),
     sa.UniqueConstraint("tenant", "environment"),
     sa.Index("ix_tenant_holdings_environment", "environment"),
-    # The migration limits this index to rows with home set. Declaring that here would import both dialects in every
-    # run.
+    # The migration creates this as a partial index on the rows where `home` is true. Declaring the condition here would
+    # make every command import both SQL dialects.
     sa.Index("uq_tenant_holdings_home", "environment", unique=True),
     sqlite_autoincrement=True,
 )
@@ -98,12 +100,12 @@ RESOURCES = sa.Table(
 FORMER_HOMES = sa.Table(
     "tenant_former_homes",
     metadata,
-    # No foreign keys: PostgreSQL checks them row by row, which took half the time of a large move. Numbers are never
-    # reused, and a purge deletes these rows explicitly.
+    # This table has no foreign keys, because PostgreSQL checks them row by row, which doubled the time of a large move.
+    # This is safe because row numbers are never reused, and a purge deletes these rows explicitly.
     sa.Column("tenant", build_id_type(), primary_key=True),
     sa.Column("resource", build_id_type(), primary_key=True, index=True),
 )
-"""The tenants that used to own a data source. Their paths redirect to the current owner."""
+"""The former owners of each data source. Its URL under a former tenant redirects to the current owner."""
 
 FORMER_HOLDERS = sa.Table(
     "tenant_former_holders",
@@ -115,10 +117,10 @@ FORMER_HOLDERS = sa.Table(
     sa.Column("cutoff_version", sa.BigInteger, nullable=False),
     sa.Column("moved_at", sa.BigInteger, nullable=False),
 )
-"""The tenants that used to own a holding.
+"""The former owners of each holding (a tenant's data sources in one environment).
 
-Their paths redirect for the data sources that entered the holding before ``cutoff_version``. ``moved_at`` is the time
-of the move, or 0 if the path of the environment itself no longer redirects.
+A data source's URL under a former tenant redirects if the data source joined the holding before ``cutoff_version``.
+``moved_at`` is the time of the move, or 0 if the environment's old URL no longer redirects.
 """
 
 OUTBOX = sa.Table(
@@ -133,7 +135,7 @@ OUTBOX = sa.Table(
     sa.Column("failure", sa.Text, nullable=True),
     sqlite_autoincrement=True,
 )
-"""Changes that still have to be applied to ConfigDB."""
+"""The queue of tenant changes that have not been applied to ConfigDB yet."""
 
 REVOKED_SESSIONS = sa.Table(
     "tenant_ended_sessions",
@@ -141,7 +143,10 @@ REVOKED_SESSIONS = sa.Table(
     sa.Column("digest", sa.String(64), primary_key=True),
     sa.Column("until", sa.BigInteger, nullable=False, index=True),
 )
-"""The SHA-256 digests of signed-out cookies, kept until the cookies expire (seconds since 1970)."""
+"""The SHA-256 digests of the cookies of signed-out sessions.
+
+A row is kept until the cookie expires. ``until`` is the expiry time, in seconds since 1970.
+"""
 
 STATUS_POLLS = sa.Table(
     "tenant_status_turns",
@@ -150,7 +155,7 @@ STATUS_POLLS = sa.Table(
     sa.Column("polled_at", sa.BigInteger, nullable=False, index=True),
     sa.Column("fresh", sa.Boolean, nullable=False, server_default=sa.true()),
 )
-"""When the status drivers were last polled for each path, by the SHA-256 digest of the path."""
+"""The time when each resource's status was last polled, keyed by the SHA-256 digest of the resource's path."""
 
 AUDIT = sa.Table(
     "tenant_audit",

@@ -1,4 +1,8 @@
-"""Storage for ``core.overrides.tracking``: one row per node that has or had overrides (U34)."""
+"""Storage for the deployment states of overridden keys, which ``core.overrides.tracking`` maintains (U34).
+
+There is one row for each node that has or once had overrides. The row also caches the number of keys in each state. A
+*validity marker* identifies the ConfigDB contents for which these counts were computed.
+"""
 
 from __future__ import annotations
 
@@ -15,18 +19,21 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import select_removed_ids
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, TRACKED_NODES
 
-_COUNT_STAMP_SOURCE = ""
-"""The stamp is a cache like the nodes' fingerprints, and is stored with them. No source of nodes has this name."""
+_VALIDITY_MARKER_SOURCE = ""
+"""The ``source`` value of the row in ``FINGERPRINTS`` that holds the validity marker of the cached key counts.
+
+The marker shares that table because it is also a cache. The empty string cannot conflict with a real source name.
+"""
 
 
 class DeploymentCounts(NamedTuple):
-    """Numbers of overridden keys. A key counts once per node.
+    """The number of overridden keys in each state. A key is counted once per node.
 
     Attributes:
-        pending, synced, deployed: As in ``KeyProgress``.
-        waiting: The synced keys that are known to wait for a deployment.
+        pending, synced, deployed: The keys in the corresponding ``KeyProgress`` state.
+        waiting: The synced keys that are known to need a deployment.
         removed: The waiting keys whose override was removed or has expired.
-        unknown: Keys of which it is unknown whether they are deployed, including those of removed overrides.
+        unknown: The keys whose deployment state is unknown, including keys whose override was removed.
     """
 
     pending: int = 0
@@ -38,32 +45,42 @@ class DeploymentCounts(NamedTuple):
 
 
 class TrackedRow(NamedTuple):
-    """A node's encoded state. The counts are stored in the clear, so that the metrics need not decode it."""
+    """The serialized deployment states of a node's keys, and the number of keys in each state.
+
+    The counts are stored unencrypted, so that metrics can be computed without decoding ``body``.
+    """
 
     body: bytes
     counts: DeploymentCounts
 
 
 def list_tracked_environments(database: Database) -> list[int]:
-    """Return the IDs of the environments that have rows."""
+    """Return the IDs of the environments that have stored deployment states."""
     query = sa.select(TRACKED_NODES.c.environment).distinct()
     return sorted(database.read(lambda connection: connection.execute(query).scalars().all()))
 
 
 @dataclass(frozen=True)
 class TrackedNodeStore:
-    """The rows of one environment. Methods raise ``StateError`` if the database is unavailable."""
+    """Stores the deployment states of overridden keys in one environment, with one row per node.
+
+    Methods raise ``StateError`` if the database is unavailable.
+    """
 
     database: Database
     environment_id: int
 
     def load(self) -> dict[str, bytes]:
-        """Return the bodies by node ID."""
+        """Return each node's serialized deployment state, keyed by node ID."""
         query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body)
         return {row.node: row.body for row in self.database.read(lambda connection: connection.execute(query).all())}
 
     def update(self, edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]) -> None:
-        """Atomically store the rows that ``edit`` returns for the current bodies. None deletes a row."""
+        """Atomically read and update the nodes' rows.
+
+        ``edit`` receives the current serialized states by node ID, and returns the rows to store. It returns None for a
+        node whose row should be deleted.
+        """
         query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).order_by(TRACKED_NODES.c.node)
         in_environment = TRACKED_NODES.c.environment == self.environment_id
         is_target = sa.and_(in_environment, TRACKED_NODES.c.node == sa.bindparam("node_id"))
@@ -93,30 +110,35 @@ class TrackedNodeStore:
         self.database.write(write_rows, retry_on_conflict=True)
 
     def delete(self, node_id: str | None = None) -> None:
-        """Delete the row of a node, or all rows."""
+        """Delete a node's row, or all of the environment's rows if ``node_id`` is None."""
         statement = sa.delete(TRACKED_NODES).where(TRACKED_NODES.c.environment == self.environment_id)
         if node_id is not None:
             statement = statement.where(TRACKED_NODES.c.node == node_id)
         self.database.write(lambda connection: connection.execute(statement))
 
     def count_keys(self) -> DeploymentCounts:
-        """Return the totals of the nodes that exist. All are 0 if nothing is tracked."""
+        """Return the number of overridden keys in each state, summed over all nodes that have not been removed."""
         exists = TRACKED_NODES.c.node.not_in(select_removed_ids(self.environment_id))
         return DeploymentCounts(*self._sum_columns(DeploymentCounts._fields, exists))
 
     def read_stamp(self) -> int:
-        """Return a cheap value that changes whenever a row does. It is 0 if there are no rows."""
+        """Return a number that is cheap to read and changes whenever a row changes. Return 0 if there are no rows."""
         (stamp,) = self._sum_columns(["stamp"])
         return stamp
 
-    def load_count_stamp(self) -> bytes | None:
-        """Return what ``save_count_stamp`` stored."""
-        query = sa.select(FINGERPRINTS.c.body).filter_by(environment=self.environment_id, source=_COUNT_STAMP_SOURCE)
+    def load_validity_marker(self) -> bytes | None:
+        """Return the marker that shows whether the cached key counts are current, or None if it is not set."""
+        query = sa.select(FINGERPRINTS.c.body).filter_by(
+            environment=self.environment_id, source=_VALIDITY_MARKER_SOURCE
+        )
         return self.database.read(lambda connection: connection.scalar(query))
 
-    def save_count_stamp(self, body: bytes | None) -> None:
-        """Store the state of ConfigDB that the counts are true of, or None if they may be wrong."""
-        row_key = {"environment": self.environment_id, "source": _COUNT_STAMP_SOURCE, "node": ""}
+    def save_validity_marker(self, body: bytes | None) -> None:
+        """Store a marker that identifies the ConfigDB contents for which the cached key counts are valid.
+
+        If the counts may be wrong, pass None to delete the marker.
+        """
+        row_key = {"environment": self.environment_id, "source": _VALIDITY_MARKER_SOURCE, "node": ""}
 
         def replace_row(connection: Connection) -> None:
             connection.execute(sa.delete(FINGERPRINTS).filter_by(**row_key))

@@ -48,8 +48,8 @@ class Caller:
     Attributes:
         name: The user name, for logs and the audit trail. Users in different Keystone domains may share it.
         roles: The caller's role names.
-        is_operator_project: Whether the roles were granted on an operators' project, or come with a token file (T16).
-        user_id: The ID of the Keystone user, if it is one.
+        is_operator_project: Whether the token is scoped to an operator project or comes from a token file (T16).
+        user_id: The Keystone user ID, or None if the caller did not authenticate with Keystone.
         project: The ID of the Keystone project that the token is scoped to, if any.
         tenant: The tenant that the token was issued for, if it is a tenant token.
         issued_at: When Keystone issued the token, as a Unix timestamp; 0 if that is unknown.
@@ -66,9 +66,9 @@ class Caller:
 
 
 ANONYMOUS = Caller("nobody")
-"""The caller of a route that needs no token."""
+"""The placeholder caller for routes that do not require a token."""
 METRICS_CALLER = Caller("metrics", roles=frozenset({METRICS_ROLE}), is_operator_project=True)
-"""Whoever holds the metrics token."""
+"""The caller for requests that authenticate with the metrics token."""
 
 
 class Access(Protocol):
@@ -83,7 +83,10 @@ class Access(Protocol):
 
 @dataclass(frozen=True)
 class OpenAccess:
-    """Treats everyone as an operator with ``role``. For in-process use, and for loopback with ``--auth none``."""
+    """An authentication method that accepts every request as coming from an operator with ``role``.
+
+    It is used in-process, and by services that listen on a loopback address with ``--auth none``.
+    """
 
     role: str = "admin"
 
@@ -110,7 +113,10 @@ class TokenAccess:
 
 @dataclass(frozen=True)
 class MetricsAccess:
-    """Accepts the metrics token, which the policy limits to the metrics, and passes other requests to ``fallback``."""
+    """An authentication method that accepts the metrics token, and passes all other requests to ``fallback``.
+
+    The policy allows the metrics token to read only the metrics.
+    """
 
     fallback: Access
     token: str = field(repr=False)
@@ -125,17 +131,17 @@ class MetricsAccess:
 
 
 def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
-    """Return the 403 error for a request that a policy rule does not allow. It says nothing about the target."""
+    """Return the 403 error for a request that a policy rule denies. It does not reveal anything about the resource."""
     message = f"the policy rule {str(rule)!r} does not allow user {caller.name!r} to make this request"
     if caller.user_id is not None and not caller.is_operator_project:
-        message += "; by default, roles count only in a token for the operators' or the service project"
+        message += "; by default, roles apply only if the token is scoped to an operator project or the service project"
     return http_error(403, message)
 
 
 def get_request_token(environ: Environ) -> str | None:
     """Return the token from ``X-Auth-Token`` or ``Authorization: Bearer``, if there is one.
 
-    Raises ``HTTPError`` 400 if the request has two different ones (R7).
+    Raises ``HTTPError`` 400 if the request contains two different tokens (R7).
     """
     tokens = {str(environ.get("HTTP_X_AUTH_TOKEN", ""))}
     # The server joins repeated headers with commas. Other schemes are meant for a proxy.
@@ -216,10 +222,10 @@ def create_rate_limiter(clock: Clock, rate: float, burst_seconds: float = 2) -> 
 
 
 class RateLimitedAccess:
-    """Wraps an authentication method to limit the invalid tokens per client address. Thread-safe.
+    """Wraps an authentication method to limit the rate of invalid tokens per client address. Thread-safe.
 
-    While an address is over the limit, only tokens that were accepted from it before are checked. Legitimate clients
-    keep working, while guesses reveal nothing and never reach Keystone.
+    While an address is over the limit, its requests are rejected unless their token was previously accepted from that
+    address. Legitimate clients therefore keep working, while guessed tokens are neither checked nor sent to Keystone.
     """
 
     def __init__(self, inner: Access, failures: TokenBuckets) -> None:
@@ -252,8 +258,9 @@ class RateLimitedAccess:
 def limit_invalid_tokens(inner: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
     """Limit each address to ``rate`` invalid tokens per second in this process. A rate of 0 means no limit.
 
-    Processes do not share their counts, so ``rate`` is one process's share. Bursts are shorter with Keystone, where
-    every invalid token costs a request. A local comparison is free, and many clients may share an address.
+    Each worker process counts separately, so ``rate`` is this process's share of the total limit. With Keystone, only
+    short bursts are allowed, because every invalid token causes a Keystone request. Without Keystone, longer bursts are
+    allowed, because the check is cheap and many clients may share an address.
     """
     buckets = create_rate_limiter(clock, rate, burst_seconds=2 if keystone else 8)
     return inner if buckets is None else RateLimitedAccess(inner, buckets)
@@ -274,29 +281,33 @@ class KeystoneAccess:
 
     def __init__(
         self,
-        login: Cloud,
+        credentials: Cloud,
         operator_projects: Collection[str],
         clock: Clock,
         *,
         name: str,
         bulkhead: Bulkhead | None = None,
     ) -> None:
-        """Validate tokens with the service credentials ``login``. ``name`` must be unique within the process.
+        """Set up token validation with Keystone.
 
-        ``operator_projects`` holds project IDs, and names of projects in the login's domain. The login's own project
-        is an operators' project too (T16). ``bulkhead`` limits the concurrent requests to Keystone.
+        Args:
+            credentials: The service's Keystone credentials.
+            operator_projects: The IDs or names of the operator projects. Names refer to the domain of the service's
+                project. The service's project is always an operator project (T16).
+            name: A name for this instance, which must be unique within the process.
+            bulkhead: Limits the number of concurrent requests to Keystone.
         """
-        self._auth_url = login.auth["auth_url"]
-        own_project = login.auth.get("project_id") or login.auth.get("project_name")
+        self._auth_url = credentials.auth["auth_url"]
+        own_project = credentials.auth.get("project_id") or credentials.auth.get("project_name")
         self._operator_projects = frozenset(filter(None, (*operator_projects, own_project)))
-        self._operator_domain = login.project_domain
+        self._operator_domain = credentials.project_domain
         self._clock = clock
         self._lock = threading.Lock()
         self._cache: TLRUCache[bytes, _CachedCaller] = TLRUCache(
             _MAX_CACHE_ENTRIES, ttu=lambda _key, entry, _now: entry.expires_at, timer=clock.monotonic
         )
         self._bulkhead = bulkhead
-        self._middleware = _create_middleware(login, name)
+        self._middleware = _create_middleware(credentials, name)
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the caller, or raise ``HTTPError`` 401 or 503."""
@@ -305,7 +316,7 @@ class KeystoneAccess:
         if not token or len(token) > _MAX_TOKEN_LENGTH:
             raise self._build_unauthorized_error("the token is too long" if token else "authentication required")
         if not (token.isascii() and token.isprintable()) or " " in token:
-            # The HTTP client would reject it with an error that quotes it.
+            # Reject a malformed token here, because the HTTP client's error message would include the token.
             raise self._build_unauthorized_error("the token is invalid or has expired")
         token_hash = _hash_token(token)
         with self._lock:
@@ -337,12 +348,13 @@ class KeystoneAccess:
         )
 
     def _is_operator_project(self, environ: WSGIEnvironment) -> bool:
-        """Return whether a token is scoped to an operators' project, which no domain or system token is."""
+        """Return whether a token is scoped to an operator project. This is false for domain and system tokens."""
         # Keystone's own is_admin_project is of no use: unless it is configured, it is true for every token.
         if _decode_header(environ, "HTTP_X_PROJECT_ID") in self._operator_projects:
             return True
-        # A name counts only in our domain, because the administrator of any domain can create a project "admin". Case
-        # is ignored in the domain because Keystone on MySQL does so, and logins often say "default" for "Default".
+        # Accept a project name only in the service's domain, because the administrator of any domain can create a
+        # project called "admin". The domain is compared case-insensitively, as Keystone on MySQL does, because
+        # credentials often specify "default" instead of "Default".
         domain = self._operator_domain
         token_domain = _decode_header(environ, f"HTTP_X_PROJECT_DOMAIN_{domain.attribute.upper()}") or ""
         is_our_domain = token_domain.lower() == domain.value.lower()
@@ -377,8 +389,10 @@ class KeystoneAccess:
             return forwarded_environs[0]
         if statuses and statuses[-1] == 401:
             raise self._build_unauthorized_error("the token is invalid or has expired")
-        # The middleware responds in the same way for both causes.
-        cause = "Keystone is unavailable, or refuses this service's own login; run `configdb-sync doctor` on the server"
+        # The middleware's response does not distinguish an outage from rejected service credentials.
+        cause = (
+            "Keystone is unavailable, or rejects this service's credentials; run `configdb-sync doctor` on the server"
+        )
         raise http_error(503, f"cannot validate the token because {cause}", ("Retry-After", "5"))
 
     def _build_unauthorized_error(self, problem: str) -> HTTPError:
@@ -405,19 +419,19 @@ _BLANK_ENVIRON: dict[str, Any] = {
 }
 
 
-def _create_middleware(login: Cloud, name: str) -> WSGIApplication:
+def _create_middleware(credentials: Cloud, name: str) -> WSGIApplication:
     """Return keystonemiddleware, wrapped around an application that only records the requests that reach it."""
     # Imported here because it is slow to load and only needed with Keystone.
     from keystonemiddleware.auth_token import AuthProtocol
 
-    # The middleware warns about its defaults and about options it does not know, such as the login's domains.
+    # Silence the middleware's warnings about its defaults and about unknown options, such as the domain options.
     logging.getLogger("keystonemiddleware").setLevel(logging.ERROR)
     options: dict[str, Any] = {
-        **login.build_auth_options(),
-        "auth_type": login.auth_type,
-        "www_authenticate_uri": login.auth["auth_url"],
-        "interface": login.interface,
-        "insecure": login.insecure,
+        **credentials.build_auth_options(),
+        "auth_type": credentials.auth_type,
+        "www_authenticate_uri": credentials.auth["auth_url"],
+        "interface": credentials.interface,
+        "insecure": credentials.insecure,
         "http_connect_timeout": 10,
         "service_token_roles_required": True,
         "include_service_catalog": False,
@@ -425,10 +439,10 @@ def _create_middleware(login: Cloud, name: str) -> WSGIApplication:
         "token_cache_time": -1,
         "oslo_config_project": name,
     }
-    if login.region:
-        options["region_name"] = login.region
-    if login.ca_file:
-        options["cafile"] = str(login.ca_file)
+    if credentials.region:
+        options["region_name"] = credentials.region
+    if credentials.ca_file:
+        options["cafile"] = str(credentials.ca_file)
 
     def record_request(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         environ[_FORWARDED_KEY].append(environ)
@@ -451,7 +465,10 @@ def _decode_header(environ: WSGIEnvironment, name: str) -> str | None:
 
 
 def _get_token_time(environ: WSGIEnvironment, attribute: str) -> float:
-    """Return a token's ``issued_at`` or ``expires_at`` as a Unix timestamp. If it is unknown, 0 is the safe value."""
+    """Return a token's ``issued_at`` or ``expires_at`` as a Unix timestamp.
+
+    Return 0 if the time is unknown. This is safe, because the token is then treated as old and is not cached.
+    """
     token_info = environ.get("keystone.token_info")
     time = token_info.get("token", {}).get(attribute) if isinstance(token_info, dict) else None
     try:

@@ -1,4 +1,4 @@
-"""Keep a server that hangs, such as Keystone, from occupying all threads of an endpoint (R4)."""
+"""Prevent an unresponsive upstream server, such as Keystone, from blocking all threads of an endpoint (R4)."""
 
 from __future__ import annotations
 
@@ -10,14 +10,15 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.infrastructure.web.errors import http_error
 
 MAX_STALL_SECONDS = 3.0
-"""How long all slots may stay with the same calls before the server counts as hanging."""
+"""If all call slots are in use and no call finishes for this many seconds, the server is considered unresponsive."""
 
 
 class Bulkhead:
-    """Allows ``max_calls`` concurrent calls to the server ``name``. Thread-safe.
+    """Limits the number of concurrent calls to the server ``name`` to ``max_calls``. Thread-safe.
 
-    Further calls wait as long as the others make progress, so a burst is served in full. Otherwise they fail, which
-    frees their threads for requests that do not need that server.
+    Additional calls wait for a free slot as long as the running calls keep finishing, so a burst of requests does not
+    cause errors. If the running calls stall, the waiting calls fail. This frees their threads for requests that do not
+    need the server.
     """
 
     def __init__(self, name: str, clock: Clock, max_calls: int) -> None:
@@ -29,7 +30,10 @@ class Bulkhead:
 
     @contextmanager
     def take_slot(self) -> Iterator[None]:
-        """Occupy a slot during a block or a decorated function. Raises ``HTTPError`` 503."""
+        """Hold a call slot for the duration of a ``with`` block or a decorated function.
+
+        Raises ``HTTPError`` 503 if no slot becomes free because the server is unresponsive.
+        """
         with self._condition:
             while not self._free_slots:
                 seconds_left = self._last_started_at + MAX_STALL_SECONDS - self._clock.monotonic()

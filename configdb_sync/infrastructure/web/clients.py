@@ -1,4 +1,4 @@
-"""The open connections of a port, and which of them to close when time, connections or memory run out (R4)."""
+"""Track the open connections of a port, and close connections to enforce time, count and memory limits (R4)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from configdb_sync.basics.common.clock import Clock
 log = logging.getLogger(__name__)
 
 _SMALL_BUFFER_BYTES = 32 * 1024
-"""Buffers up to this size are not worth evicting. The limit on connections bounds their total."""
+"""The buffer size up to which a connection is never closed to free memory.
+
+The connection limit already bounds the total size of such small buffers.
+"""
 
 
 @dataclass(eq=False)
@@ -28,12 +31,13 @@ class Client:
         address: The client's IP address.
         local_address: The IP address and port that the client connected to.
         deadline: The monotonic time at which the connection is closed, unless it is waiting for the application.
-        body: What has arrived of the request body.
+        body: The part of the request body that has been received.
         buffered_bytes: The size of the request body or response that is in memory.
-        has_request: Whether a request is in progress, from its complete head to the end of its response.
+        has_request: Whether a request is in progress, meaning that its headers have been received but its response has
+            not been sent completely.
         is_authenticated: Whether the application authenticated the last request.
         keep_alive: Whether another request may follow the current one.
-        call: The call of the application that the request is waiting for.
+        call: The pending call to the WSGI application, if any.
     """
 
     stream: IOStream
@@ -49,15 +53,15 @@ class Client:
 
     @property
     def is_waiting_for_application(self) -> bool:
-        """Whether any delay is the server's fault rather than the client's."""
+        """Whether the request is waiting for the WSGI application, so the client is not to blame for any delay."""
         return self.call is not None
 
 
 class ClientTable:
     """Keeps the number of connections and their buffered bytes within limits.
 
-    At a limit, the connection that has been silent the longest is closed, so a new or active client always gets in.
-    Only the event loop's thread may use the table.
+    When a limit is reached, the connection that has been idle the longest is closed, so that new and active clients are
+    still served. Only the event loop's thread may use the table.
     """
 
     def __init__(self, clock: Clock, *, max_connections: int, max_bytes: int) -> None:
@@ -80,24 +84,29 @@ class ClientTable:
         return self._clients.get(stream)
 
     def add(self, client: Client, seconds: float) -> None:
-        """Add a client that has ``seconds`` to make progress."""
+        """Add a connection, which times out unless the client makes progress within ``seconds``."""
         client.deadline = self._clock.monotonic() + seconds
         self._clients[client.stream] = client
 
     def make_room(self) -> None:
-        """Close the connections beyond the limit, unless most are waiting for the application."""
+        """Close the least recently active connections until the connection limit is met.
+
+        Stop early if the largest group of connections is waiting for the application.
+        """
         while self.is_over_limit:
             groups = defaultdict(list)
             for other in self._clients.values():
                 groups[other.is_authenticated, other.is_waiting_for_application].append(other)
-            # A flood of one kind of connection displaces only its own kind.
+            # Evict from the largest group, so that a flood of unauthenticated connections, for example, does not
+            # displace authenticated connections.
             client = max(groups.values(), key=len)[0]
             if client.is_waiting_for_application:
-                return  # Under a flood of requests, each would be evicted just before its turn.
+                # Do not evict queued requests. Under heavy load, every request would be evicted just before its turn.
+                return
             self._evict(client, f"{self._max_connections} connections")
 
     def update(self, client: Client, seconds: float, *, buffered_bytes: int = 0) -> None:
-        """Record that a client made progress, has ``seconds`` to make more, and now occupies ``buffered_bytes``."""
+        """Record a client's progress: move its deadline to ``seconds`` from now, and update its buffer size."""
         if self._clients.pop(client.stream, None) is None:
             return
         self._clients[client.stream] = client
@@ -113,12 +122,12 @@ class ClientTable:
         del self._clients[client.stream]
         self._total_bytes -= client.buffered_bytes
         client.stream.close()
-        client.body.close()  # frees its memory at once
+        client.body.close()  # frees its memory immediately
         if client.call is not None:
             client.call.cancel()
 
     def close_overdue(self, *, including_idle: bool = False) -> None:
-        """Close the connections that have missed their deadline and, optionally, those without a request."""
+        """Close the connections that have missed their deadline. With ``including_idle``, also close idle ones."""
         now = self._clock.monotonic()
         for client in list(self._clients.values()):
             is_overdue = now > client.deadline and not client.is_waiting_for_application

@@ -11,9 +11,9 @@ from configdb_sync.errors import ConfigDBSyncError
 INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
 """The message that clients get for an unexpected exception."""
 MAX_METHOD_LENGTH = 20
-"""How much of a client's method is repeated in messages and logs."""
+"""The maximum number of characters of an HTTP method name to include in messages and logs."""
 _MAX_CAUSES = 3
-"""Enough to reach the database driver's error, behind ours and SQLAlchemy's."""
+"""The number of chained exceptions to log. Three covers our error, SQLAlchemy's and the database driver's."""
 
 
 @dataclass(eq=False)
@@ -37,7 +37,10 @@ def build_method_error(method: str, allowed_methods: Iterable[str]) -> HTTPError
 
 
 def describe_with_causes(error: HTTPError) -> str:
-    """Return one log line for an expected 5xx error, such as an unavailable database. It needs no traceback."""
+    """Format an error and its causes as one log line, without a traceback.
+
+    This is meant for expected 5xx errors, such as an unavailable database.
+    """
     lines = [error.message]
     cause = error.__cause__
     while cause is not None and len(lines) <= _MAX_CAUSES:

@@ -22,7 +22,10 @@ from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote
 Environ = Mapping[str, Any]
 
 REPEATED_CALL_KEY = "configdb_sync.is_repeated_call"
-"""Is in the environment if the application was called for this request before, and needed more of the body."""
+"""The WSGI environ key that marks the second application call for a request with a large body.
+
+See ``WSGIServer`` for why the application is called twice.
+"""
 
 _MAX_ADDRESS_LENGTH = 64
 _MAX_NAME_LENGTH = 80
@@ -118,14 +121,14 @@ def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, s
 
 
 def check_unique_names(pairs: Iterable[tuple[str, str]], kind: str) -> None:
-    """Raise ``HTTPError`` 400 if a name is repeated. ``kind`` says what the pairs are, such as ``form field``."""
+    """Raise ``HTTPError`` 400 if a name is repeated. ``kind`` describes the pairs, for example ``form field``."""
     for name, count in Counter(name for name, _ in pairs).items():
         if count > 1:
             raise _build_repetition_error(kind, name)
 
 
 def _build_repetition_error(kind: str, name: str) -> HTTPError:
-    """Return the 400 error for a repeated parameter or field, of which either value could be meant (R7)."""
+    """Return the 400 error for a repeated parameter or field, which makes the request ambiguous."""
     return http_error(400, f"{kind} {sanitize_line(name, _MAX_NAME_LENGTH)} appears more than once")
 
 
@@ -147,8 +150,8 @@ class EntityTags:
 class Preconditions:
     """The If-Match and If-None-Match headers of a request; None for a missing header.
 
-    The methods take the current ETags of the resource. ``*`` is matched against ``exists``, which defaults to whether
-    there are any ETags.
+    The methods take the current ETags of the resource. The ``*`` wildcard matches if ``exists`` is true. By default,
+    the resource is assumed to exist if at least one ETag is given.
     """
 
     match: EntityTags | None = None
@@ -298,9 +301,9 @@ def get_content_encoding(environ: Environ) -> str:
 def describe_json_error(error: ValueError) -> str:
     """Describe a JSON decoding error for the client.
 
-    The decoder's message gives a position and never quotes the document, so it is safe to pass on. A duplicate key is
-    named, since only its sender gets to see it (R7). The message for very long integers is replaced, because it is
-    aimed at Python programmers.
+    The decoder's message includes a position but never quotes the document, so it is safe to return. For a duplicate
+    key, the description includes the key, because only the client that sent it sees the error (R7). The message about
+    very long integers is replaced, because it is aimed at Python programmers.
     """
     if isinstance(error, DuplicateJsonKeyError):
         return f"an object has the key {quote_value(error.key)} more than once"

@@ -18,7 +18,7 @@ METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The media type of metrics in Prometheus's text format."""
 WARNING_HEADER = "X-Configdb-Warning"
 _MAX_WARNINGS = 3
-"""By default, nginx turns a response with more than 4 KB of headers into an error."""
+"""The maximum number of warnings in a response, because by default nginx rejects more than 4 KB of headers."""
 
 log = logging.getLogger(__name__)
 

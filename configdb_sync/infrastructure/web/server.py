@@ -1,8 +1,8 @@
 """Serve a WSGI application with Tornado's HTTP server, within limits on time, connections and memory (R4, R5).
 
-Tornado does all the I/O and parsing. The application runs in threads that never wait for a socket. Tornado's own
-``WSGIContainer`` is not used: it buffers any body before the application can refuse it, hides the raw target, and takes
-the port from the Host header.
+Tornado does all the I/O and parsing. The application runs in threads that never wait for a socket. Tornado's
+``WSGIContainer`` is not used, because it buffers the whole body before the application can reject the request, hides
+the raw request target, and takes the port from the Host header.
 """
 
 from __future__ import annotations
@@ -38,12 +38,15 @@ from configdb_sync.infrastructure.web.requests import REPEATED_CALL_KEY
 log = logging.getLogger(__name__)
 
 GRACE_SECONDS = 10.0
-"""The time for a TLS handshake and the first request head. A body or response may fall this far behind its rate."""
+"""The time that a client has to complete the TLS handshake and send its first request headers.
+
+The transfer of a request body or response may also lag behind ``MIN_BYTES_PER_SECOND`` by this many seconds.
+"""
 IDLE_SECONDS = 75.0
-"""The time between a response and the next request head. It exceeds the idle timeout of a proxy (60 s in nginx)."""
+"""How long an idle connection is kept open between requests. This exceeds a proxy's idle timeout (60 s in nginx)."""
 MIN_BYTES_PER_SECOND = 32 * 1024
 SMALL_BODY_BYTES = 16 * 1024
-"""The most that is buffered of a body before the application has asked for it."""
+"""The maximum number of request body bytes to buffer before the application tries to read the body."""
 
 _MAX_HEAD_BYTES = 32 * 1024
 _MAX_TARGET_LENGTH = 8190
@@ -59,11 +62,14 @@ _FULL_PAUSE_SECONDS = 0.05
 
 
 class WSGIServer(HTTPServer):
-    """The HTTP server of one port in one worker process.
+    """The HTTP server for one port in one worker process.
 
-    The application sets ``REMOTE_USER`` in the environment once it has authenticated the client. Only then can it read
-    more than ``SMALL_BODY_BYTES`` of a body. It must change nothing before it has read the body, because it is called
-    twice for a large one. ``REPEATED_CALL_KEY`` marks the second call.
+    The application must follow two rules:
+
+    - It sets ``REMOTE_USER`` in the WSGI environ after it has authenticated the client. Otherwise, it cannot read more
+      than ``SMALL_BODY_BYTES`` of the request body.
+    - It has no side effects before it has read the body. For a large body, the application is called twice: first to
+      authenticate the client, and again when the whole body has arrived. ``REPEATED_CALL_KEY`` marks the second call.
     """
 
     def initialize(  # type: ignore[override]  # Tornado passes the constructor's arguments to this method
@@ -76,15 +82,19 @@ class WSGIServer(HTTPServer):
         max_body_bytes: int,
         max_connections: int,
     ) -> None:
-        """Run ``application`` in ``executor``. It must reject bodies of more than ``max_body_bytes``."""
+        """Set up the server to run ``application`` in ``executor``.
+
+        The application itself must reject bodies that are larger than ``max_body_bytes``.
+        """
         super().initialize(
             self,
             ssl_options=tls,
             chunk_size=SMALL_BODY_BYTES,
             max_header_size=_MAX_HEAD_BYTES,
-            max_body_size=sys.maxsize,  # Tornado would send 400, where the APIs promise 401 or 413.
+            # Disable Tornado's limit, which responds with 400 instead of the documented 401 or 413.
+            max_body_size=sys.maxsize,
         )
-        # This logger only reports the faults of clients, and quotes what they sent.
+        # Silence this logger: it only reports client errors, and it quotes request data.
         gen_log.setLevel(logging.CRITICAL)
         self.application = application
         self.executor = executor
@@ -108,11 +118,12 @@ class WSGIServer(HTTPServer):
             self._pause_accepting()
             self.clients.make_room()
         if 1 < len(self.clients) <= _FEW_CONNECTIONS:
-            # Tornado accepts all waiting connections at once, so one worker would get all those of a sync.
+            # Pause so that other workers can accept connections too. Tornado accepts all waiting connections in one go,
+            # so a single worker would otherwise receive all the connections of a sync.
             self.clock.sleep(_ACCEPT_PAUSE_SECONDS)
 
     def _pause_accepting(self) -> None:
-        """Leave new connections in the kernel's queue, or evicted clients that come back would take all the time."""
+        """Briefly stop accepting connections, so that evicted clients cannot overload the server by reconnecting."""
         if self._is_accepting:
             self._is_accepting = False
             IOLoop.current().update_handler(self._listener, IOLoop.NONE)
@@ -129,7 +140,7 @@ class WSGIServer(HTTPServer):
             IOLoop.current().update_handler(self._listener, IOLoop.READ)
 
     def start_request(self, server_conn: object, request_conn: httputil.HTTPConnection) -> httputil.HTTPMessageDelegate:
-        """Return the handler of a connection's next request. Tornado calls this once the last response is sent."""
+        """Return the handler of a connection's next request. Tornado calls this after the previous response."""
         client = self.clients.get(cast("HTTP1ServerConnection", server_conn).stream)
         if client is None:
             return httputil.HTTPMessageDelegate()  # The connection was evicted.
@@ -167,11 +178,14 @@ class _Response(NamedTuple):
 
 
 class _BodyNeeded(BaseException):
-    """The application wants more of the body than has arrived. It is no ``Exception``, so that nothing catches it."""
+    """The application tried to read a part of the request body that has not arrived yet.
+
+    This class derives from ``BaseException``, so that ``except Exception`` in the application does not catch it.
+    """
 
 
 class _PartialBody(io.BytesIO):
-    """The beginning of a body, as ``wsgi.input``."""
+    """A ``wsgi.input`` stream for a partly received body. Reading past the received data raises ``_BodyNeeded``."""
 
     def read(self, size: int | None = -1, /) -> bytes:
         content = super().read(size)
@@ -181,10 +195,11 @@ class _PartialBody(io.BytesIO):
 
 
 class _Request(httputil.HTTPMessageDelegate):
-    """One request, from its head to its response.
+    """Handles one HTTP request, from receiving the headers to sending the response.
 
-    Before a large body is buffered, the application is called with what has arrived. If it responds, typically with
-    401 or 413, the rest is discarded. If it tries to read on, it is called again with the whole body.
+    Before a large body is buffered, the application is called with the data received so far. If the application
+    responds, typically with 401 or 413, the rest of the body is discarded. If it tries to read more, it is called again
+    when the whole body has arrived.
     """
 
     def __init__(self, server: WSGIServer, client: Client, connection: HTTP1Connection) -> None:
@@ -228,7 +243,10 @@ class _Request(httputil.HTTPMessageDelegate):
             self._call_application(io.BytesIO).add_done_callback(self._respond_and_finish)
 
     async def _offer_partial_body(self) -> None:
-        """Let the application respond before the body is complete, or else allow the body to grow."""
+        """Call the application with an incomplete body, so that it can reject the request early.
+
+        If the application needs the whole body and has authenticated the client, raise the buffer limit.
+        """
         if self._client.stream.closed():
             return
         call = self._call_application(_PartialBody)
@@ -275,7 +293,7 @@ class _Request(httputil.HTTPMessageDelegate):
             self._connection.finish()
 
     def _reject(self, status: HTTPStatus) -> None:
-        """Respond without the application, before the end of the request. Tornado then closes the connection."""
+        """Send an error response without reading the rest of the request. Tornado then closes the connection."""
         self._respond(_build_empty_response(status))
         self._connection.finish()
 
@@ -292,7 +310,10 @@ class _Request(httputil.HTTPMessageDelegate):
 
 
 def _find_head_error(start_line: httputil.RequestStartLine, headers: httputil.HTTPHeaders) -> HTTPStatus | None:
-    """Return the status for a head that is too large or ambiguous. Tornado checks the framing too, but only later."""
+    """Return an error status if the request line or headers are too large or ambiguous, and otherwise None.
+
+    Tornado also validates the headers that determine the body length, but only at a later point.
+    """
     if len(start_line.path) > _MAX_TARGET_LENGTH:
         return HTTPStatus.REQUEST_URI_TOO_LONG
     if len(list(headers.get_all())) > _MAX_HEADER_COUNT:
@@ -328,7 +349,7 @@ def _build_environ(
         "wsgi.run_once": False,
     }
     for name, value in headers.items():
-        # A client could pass off X_Forwarded_For as the proxy's X-Forwarded-For.
+        # Drop headers with underscores. Otherwise, a client could spoof X-Forwarded-For by sending X_Forwarded_For.
         if "_" not in name:
             key = name.upper().replace("-", "_")
             environ[key if key in {"CONTENT_LENGTH", "CONTENT_TYPE"} else f"HTTP_{key}"] = value

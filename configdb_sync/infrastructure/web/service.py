@@ -1,7 +1,7 @@
-"""Running a service: its sockets, safety checks, its processes and its log.
+"""Run an HTTP service: check its settings, bind its sockets, start its workers and set up logging (R4).
 
-The formatters look up the current request in a context variable, so messages from libraries carry the request ID too.
-Threads that work for a request must run in a copy of its context.
+The log formatters look up the current request in a context variable, so messages from libraries also include the
+request ID. A thread that does work for a request must therefore run in a copy of the request's context.
 """
 
 from __future__ import annotations
@@ -93,9 +93,10 @@ def run_service(
     """Serve until SIGTERM or SIGINT. Raises ``SettingsError``, or the error that kept a worker from starting.
 
     Args:
-        addresses: The addresses to listen on, by the name of the option that sets each.
+        addresses: The addresses to listen on, keyed by option name, such as ``--listen``.
         options: TLS, proxy and concurrency options.
-        open_application: Called in each worker with the bound ports. See ``WSGIServer`` for what it must do.
+        open_application: Creates the application in each worker, given the bound ports. ``WSGIServer`` describes the
+            requirements for the application.
         max_body_bytes: The largest request body that the application accepts.
         on_ready: Called with the bound ports once all workers are serving. An exception stops the service.
     """
@@ -107,7 +108,7 @@ def run_service(
 
         async def serve(report_ready: Callable[[], None], stop_requested: asyncio.Event) -> None:
             with open_application(ports) as application, ExitStack() as executors:
-                # Each port has its own threads and limits, so that public clients cannot hold up the operators (R4).
+                # Each port has its own threads and limits, so that public clients cannot block the operators.
                 servers = [
                     WSGIServer(
                         application,
@@ -135,7 +136,10 @@ def run_service(
 
 
 def bind(listen: ListenAddress, flag: str) -> socket.socket:
-    """Return a non-blocking listener. ``[::]`` accepts IPv4 too. Raises ``SettingsError`` from the ``OSError``."""
+    """Return a non-blocking listening socket. The address ``[::]`` also accepts IPv4 connections.
+
+    If the address cannot be bound, raises ``SettingsError`` with the original ``OSError`` as its cause.
+    """
     is_ipv6 = ":" in listen.host
     family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
     try:
@@ -167,10 +171,10 @@ def _notify_systemd() -> None:
 
 
 class RepetitionFilter(logging.Filter):
-    """Passes at most ``MAX_RECORDS`` warnings and errors per minute from each logging call (R5). Thread-safe.
+    """Limits each logging statement to ``MAX_RECORDS`` warnings and errors per minute (R5). Thread-safe.
 
-    Anyone can make a service log a line, for example with a token while Keystone is down. The first record of the next
-    minute says how many were dropped.
+    Without the limit, any client could flood the log, for example by sending tokens while Keystone is down. The first
+    message of the next minute reports how many messages were dropped.
     """
 
     MAX_RECORDS = 10

@@ -1,4 +1,4 @@
-"""Run a function in several worker processes, replace those that die, and stop them together."""
+"""Run a function in several worker processes, restart workers that die, and stop all workers together."""
 
 from __future__ import annotations
 
@@ -24,11 +24,14 @@ _RESTART_SECONDS = 1.0
 _HANDLED_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 Work = Callable[[Callable[[], None], asyncio.Event], Awaitable[None]]
-"""What a worker does. It calls the first argument when it is ready, and returns after the event is set."""
+"""The coroutine function that each worker runs, called as ``work(report_ready, stop_requested)``.
+
+It must call ``report_ready`` when it has started, and return after the ``stop_requested`` event is set.
+"""
 
 
 class WorkerPool:
-    """Forked processes that each run ``work``. They end with their parent, even if it is killed.
+    """Forked processes that each run ``work``. They exit when their parent exits, even if it is killed.
 
     ``tornado.process.fork_processes`` can neither stop its workers nor report that they failed to start.
     """
@@ -39,14 +42,15 @@ class WorkerPool:
         self._clock = SystemClock()
         self._context = multiprocessing.get_context("fork")
         self._processes: list[BaseProcess] = []
-        # Nothing is ever written. The workers read the end of the file when the parent is gone.
+        # Nothing is written to this pipe. The workers see EOF on it when the parent process has exited.
         self._lifeline, self._lifeline_writer = os.pipe()
 
     def run(self, on_ready: Callable[[], None], on_stopping: Callable[[], None]) -> None:
         """Run the workers until SIGTERM, SIGINT or a hangup. Raises ``ConfigDBSyncError`` if they cannot start."""
         previous_handlers = {number: signal.signal(number, _interrupt_once) for number in _HANDLED_SIGNALS}
         if previous_handlers[signal.SIGHUP] == signal.SIG_IGN or not _has_terminal():
-            # Under nohup or systemd, the sender does not mean "stop", and systemd would not restart the service.
+            # Under nohup or systemd, SIGHUP is not a request to stop. If the service exited, systemd would not restart
+            # it.
             signal.signal(signal.SIGHUP, lambda *_: log.warning("ignored SIGHUP; restart to apply new settings"))
         try:
             for report in [self._start_worker() for _ in range(self._count)]:
@@ -82,7 +86,7 @@ class WorkerPool:
         process = next(process for process in self._processes if process.sentinel in sentinels)
         process.join()
         self._processes.remove(process)
-        log.warning("worker %s ended with status %s and is replaced", process.pid, process.exitcode)
+        log.warning("worker %s exited with status %s; starting a new worker", process.pid, process.exitcode)
         try:
             _wait_until_ready(self._start_worker())
         except ConfigDBSyncError as error:
@@ -102,7 +106,8 @@ class WorkerPool:
 
     def _run_worker(self, report: Connection) -> None:
         os.close(self._lifeline_writer)
-        for number in (signal.SIGINT, signal.SIGHUP):  # These reach the parent too, which stops the workers.
+        # The parent also receives these signals, and then stops the workers.
+        for number in (signal.SIGINT, signal.SIGHUP):
             signal.signal(number, signal.SIG_IGN)
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         signal.signal(signal.SIGALRM, signal.SIG_DFL)
@@ -130,7 +135,10 @@ class WorkerPool:
 
 
 def _interrupt_once(*_: object) -> None:
-    """Raise ``KeyboardInterrupt``. A second signal, which a closing terminal sends, must not interrupt the shutdown."""
+    """Raise ``KeyboardInterrupt`` for the first signal, and ignore all later signals.
+
+    A closing terminal sends a second signal, which must not interrupt the shutdown.
+    """
     _ignore_signals()
     raise KeyboardInterrupt
 
@@ -150,11 +158,11 @@ def _has_terminal() -> bool:
 
 
 def _wait_until_ready(report: Connection) -> None:
-    """Wait for a worker to start. Raises ``ConfigDBSyncError`` if it fails to."""
+    """Wait for a worker to start. Raises ``ConfigDBSyncError`` if the startup fails."""
     with report:
         try:
             create_error = report.recv()
         except EOFError:
-            raise ConfigDBSyncError("a worker ended while it was starting", hint="see the log for the cause") from None
+            raise ConfigDBSyncError("a worker exited during startup", hint="see the log for the cause") from None
     if create_error is not None:
         raise create_error()

@@ -199,7 +199,7 @@ def slow_server_url() -> Iterator[str]:
 def test_unusable_auth_types_are_rejected() -> None:
     with pytest.raises(SettingsError, match="unknown auth type 'nope'"):
         connect("catalog", environ={**ENVIRON, "OS_AUTH_TYPE": "nope"})
-    with pytest.raises(SettingsError, match="no catalog"):
+    with pytest.raises(SettingsError, match="no service catalog"):
         connect("catalog", environ={"OS_AUTH_URL": KEYSTONE, "OS_AUTH_TYPE": "none", "OS_ENDPOINT": "x"})
 
 

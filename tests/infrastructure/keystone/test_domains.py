@@ -12,7 +12,7 @@ from configdb_sync.errors import AccessError
 from configdb_sync.fuel.plugin.fuel_settings import Master, add_master_defaults
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone import clouds
-from configdb_sync.infrastructure.keystone.authentication import read_login
+from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 from configdb_sync.infrastructure.keystone.clouds import Domain
 from configdb_sync.infrastructure.web.access import KeystoneAccess
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
@@ -83,4 +83,4 @@ def test_error_for_a_refused_login_names_the_domain(
     keystone: Keystone, extra_variables: dict[str, str], expected: str
 ) -> None:
     with pytest.raises(AccessError, match=expected):
-        read_login(keystone.create_master_login() | extra_variables, limits=TransferLimits()).get_token()
+        create_keystone_session(keystone.create_master_login() | extra_variables, limits=TransferLimits()).get_token()

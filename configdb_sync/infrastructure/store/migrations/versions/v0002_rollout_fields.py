@@ -1,7 +1,7 @@
-"""Mark the new fields in the JSON of rollouts and tracked keys.
+"""Increase the schema version for new fields in the stored JSON of rollouts and key states.
 
-They have defaults, so no row changes. The revision keeps release 0.1.0 away, which would drop them, and would take a
-batch that runs no task for one of Fuel's transactions.
+The fields have defaults, so no rows need to change. The new revision prevents release 0.1.0 from opening the database.
+That release would drop the new fields, and would mistake a batch without Fuel tasks for a Fuel transaction.
 """
 
 from __future__ import annotations
@@ -13,4 +13,4 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Leave the tables as they are."""
+    """Do nothing, because this migration only increases the schema version."""

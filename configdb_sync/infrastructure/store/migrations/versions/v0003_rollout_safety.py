@@ -1,6 +1,8 @@
-"""Add the deployment of a stage's run, and mark the changes in the JSON of rollouts and tracked keys since 0.1.1.
+"""Add the ``runs.deployment`` column, which links a stage's sync to its Fuel deployment.
 
-The old rows still load, so none changes. The revision keeps that release away from what it would drop or cannot read.
+The stored JSON of rollouts and key states has also changed since release 0.1.1. Existing rows can still be loaded, so
+they are not converted. The new revision prevents 0.1.1 from opening the database, because that release would drop the
+new data or fail to read it.
 """
 
 from __future__ import annotations
@@ -15,5 +17,5 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Add the column. It is unknown for the existing runs."""
+    """Add the ``deployment`` column, which is NULL (unknown) for existing runs."""
     op.add_column("runs", sa.Column("deployment", sa.BigInteger))

@@ -1,6 +1,7 @@
-"""Add the time at which a tenant's token was replaced, and the nodes that have been removed.
+"""Add the ``removed_nodes`` table, and a column for the time when a tenant's token was replaced.
 
-The revision also keeps earlier releases away, which would accept the old token again.
+The new revision also prevents earlier releases from opening the database, because they would still accept a replaced
+token.
 """
 
 from __future__ import annotations
@@ -15,7 +16,10 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Add the column and the table. Existing tokens stay as they are, and Nailgun's next list fills the table."""
+    """Add the ``removed_nodes`` table and the ``tenants.token_replaced`` column.
+
+    Existing tokens remain valid. The table is filled the next time that Nailgun's node list is read.
+    """
     op.create_table(
         "removed_nodes",
         sa.Column("environment", sa.Integer, primary_key=True),

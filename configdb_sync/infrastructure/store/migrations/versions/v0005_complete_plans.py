@@ -1,7 +1,7 @@
-"""Mark the changes in the JSON of sync records, tracked nodes and rollouts since 0.1.2.
+"""Increase the schema version for changes since 0.1.2 to the JSON of sync records, tracked nodes and rollouts.
 
-The old rows still load. The revision keeps earlier releases away, which would take a sync record with
-``has_kept_changes`` for damaged, and would drop the untried changes of a tracked node.
+Existing rows can still be loaded. The new revision prevents earlier releases from opening the database. They would
+treat a sync record with ``has_kept_changes`` as damaged, and would drop a node's list of unverified changes.
 """
 
 from __future__ import annotations
@@ -13,4 +13,4 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Change no table, because the new field is part of the JSON in a column and has a default."""
+    """Do nothing, because the new fields are stored inside JSON columns and have defaults."""
