@@ -1,1 +1,1 @@
-"""The embedded ConfigDB server, and the client for any server."""
+"""The embedded ConfigDB server, and a client that works with both the embedded server and tuning-box."""

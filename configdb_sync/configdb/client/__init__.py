@@ -1,1 +1,1 @@
-"""The ConfigDB client, and operations on ConfigDB's documents. This package knows nothing about nodes or files."""
+"""The ConfigDB client, and operations on ConfigDB documents. This package does not access nodes or their files."""

@@ -1,7 +1,8 @@
-"""Computes a node's level path in ConfigDB from its facts, or from its ID and FQDN (U6, U16).
+"""Compute a node's level path in ConfigDB from its facts, or from its ID and FQDN (U6, U16).
 
 Each hierarchy level has a template, as in ``cluster=%{deployment_id},nodes=%{fqdn}``. The last level identifies the
-node. A document belongs to the value of its innermost level, regardless of the levels above it.
+node. ConfigDB locates a document by the last level in its path only, so ``cluster=1,nodes=2`` and ``cluster=3,nodes=2``
+refer to the same document.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.errors import NodeError, SettingsError
 
 KnownFqdns = Mapping[str, Collection[str]]
-"""The FQDNs that runs have seen for each node ID."""
+"""The FQDNs that earlier syncs recorded for each node ID."""
 
 _LEVELS_KEY = "levels"
 _FACT_PATTERNS = {"uid": "[0-9]+"}
@@ -86,7 +87,7 @@ class Addresses:
 
     @property
     def is_keyed_by_id(self) -> bool:
-        """Whether a node's level follows from its ID alone, so that no other node can claim it."""
+        """Whether a node's level value depends only on its ID, which guarantees that no two nodes share a level."""
         return self.get_level_value("1", None) != self.get_level_value("2", None)
 
     @property
@@ -110,7 +111,7 @@ class Addresses:
             raise NodeError(f"cannot determine the hierarchy level {level_name}: {error}") from None
 
     def _build_facts(self, node_id: str, fqdn: str | None) -> dict[str, Json]:
-        """Return the facts that are known without asking the node: its ID, its environment and perhaps its FQDN."""
+        """Return the facts available without contacting the node: its ID, its environment and, if known, its FQDN."""
         return {"uid": node_id, "deployment_id": str(self.environment), **({} if fqdn is None else {"fqdn": fqdn})}
 
     def resolve_node(self, node_id: str, fqdn: str | None) -> LevelPath | None:
@@ -123,7 +124,10 @@ class Addresses:
             return None
 
     def get_level_value(self, node_id: str, fqdn: str | None) -> str | None:
-        """Return a node's value at the node level, or None if the template needs other facts."""
+        """Return the level value that identifies a node, such as ``2`` in ``nodes=2``.
+
+        Returns None if the level's template requires facts that cannot be derived from the arguments.
+        """
         level_path = Addresses(self.environment, self.levels[-1:]).resolve_node(node_id, fqdn)
         if level_path is None:
             return None

@@ -11,7 +11,7 @@ from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.errors import SettingsError
 
 WHOLE_DOCUMENT_HEADERS = {RENDERED_HEADER: "include"}
-"""Without these, the embedded server takes the client for another tool, and hides the rendered blocks from it."""
+"""Headers that make the embedded server include the blocks rendered from rules, which it hides from other tools."""
 
 _NAME_HINT = f"use 1 to {MAX_NAME_LENGTH} characters, excluding / and NUL"
 
@@ -19,10 +19,10 @@ _DOCUMENT_BY_ID = re.compile(r"(?P<prefix>/environments/\d+/(?:.+/)?resources/)\
 
 
 def quote_segment(text: str, label: str) -> str:
-    """Percent-encode one path segment. ``label`` names it in errors.
+    """Percent-encode one path segment. ``label`` describes the segment in error messages.
 
     Raises ``SettingsError`` if the segment is empty, ``.`` or ``..``, is longer than ``MAX_NAME_LENGTH``, or contains
-    ``/``, NUL or invalid Unicode. No server can route those.
+    ``/``, NUL or invalid Unicode. ConfigDB servers cannot route such segments.
     """
     if not text or text in {".", ".."}:
         raise SettingsError(f"{label} {text!r} cannot be used in a URL", hint=_NAME_HINT)
@@ -57,11 +57,13 @@ def build_document_path(env_id: int, levels: LevelPath, definition_id: int, kind
 
 
 def resolve_redirect(path: str, location: str) -> str | None:
-    """Return the path to follow for a 308 from tuning-box 0.1.0, or None if the redirect is not the expected one.
+    """Return the target path of an HTTP 308 redirect from tuning-box 0.1.0, or None if the redirect is unexpected.
 
-    That server redirects from a definition's name to its ID, keeping the environment, levels and kind. Both paths are
-    relative to the base URL, and the query is preserved. The scheme, host and prefix of ``location`` are only the
-    server's guess, so they are ignored.
+    tuning-box 0.1.0 redirects from a data source's name to its ID. The environment, levels and document kind must
+    remain the same.
+
+    ``path`` and the result are relative to the base URL, and the query string is preserved. The scheme, host and path
+    prefix in ``location`` are ignored, because the server may report them incorrectly.
     """
     request_url = urlsplit(path)
     try:

@@ -1,4 +1,4 @@
-"""What each of the supported ConfigDB servers can do."""
+"""The optional features of each supported ConfigDB server."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Capabilities:
-    """The optional features of a ConfigDB server. Test these instead of asking which server it is."""
+    """The optional features of a ConfigDB server. Check these flags instead of checking the server type."""
 
     server_name: str
     """The name to display in messages."""
     supports_updates: bool = True
-    """Definitions can be added, moved and deleted, and environments can be changed after they are created."""
+    """The server can add, move and delete data source definitions, and modify existing environments."""
     supports_level_listing: bool = True
     """The server lists the values of a hierarchy level, such as the nodes of an environment."""
     supports_lookup: bool = True

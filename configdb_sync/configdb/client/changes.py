@@ -28,7 +28,7 @@ from configdb_sync.errors import (
 _MAX_WRITE_ATTEMPTS = 60
 
 Transform: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
-"""Returns a modified copy of a document. It may be called more than once."""
+"""A function that returns a modified copy of a document. It may be called more than once."""
 
 
 def require_environment(client: ConfigDBClient, env_id: int) -> StoredEnvironment:
@@ -50,10 +50,14 @@ def resolve_address_in(
     levels: LevelPath,
     data_source: str,
 ) -> DocumentAddress:
-    """Return the address of a data source at a level of an environment that has these definitions.
+    """Validate a data source name and a level path, and return the corresponding document address.
 
-    Raises ``UnknownNameError`` if the data source does not exist, and ``SettingsError`` if ``levels`` is not a prefix
-    of the environment's hierarchy. Both errors list the valid choices.
+    Args:
+        definitions: The environment's data source definitions, by name.
+
+    Raises:
+        UnknownNameError: The data source does not exist. The hint lists the valid names.
+        SettingsError: ``levels`` is not a prefix of the environment's hierarchy. The hint lists the valid levels.
     """
     env_id = environment.id
     ordered_levels = order_levels(client, environment, levels)
@@ -67,7 +71,7 @@ def resolve_address_in(
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
-    """Return ``levels`` outermost first. Raises ``SettingsError`` unless the hierarchy starts with them."""
+    """Sort ``levels`` outermost first. Raises ``SettingsError`` if they are not a prefix of the hierarchy."""
     values_by_level = dict(levels)
     expected_names = environment.levels[: len(values_by_level)]
     # tuning-box 0.1.0 lists its levels in any order, so the given order has to be trusted.
@@ -84,7 +88,8 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
 def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
     """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``.
 
-    Raises ``NewerFormatError`` for bookkeeping that a newer version wrote.
+    Raises ``NewerFormatError`` if the document is in the internal ``bookkeeping`` data source and uses the format of a
+    newer configdb-sync release.
     """
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
     if stored_format := get_stored_format(address.data_source, address.levels, kind):
@@ -93,7 +98,7 @@ def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -
 
 
 def list_versions(client: ConfigDBClient, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
-    """Return the versions of a document, newest first. Raises ``UnsupportedError`` if the server keeps none."""
+    """Return a document's versions, newest first. Raises ``UnsupportedError`` if the server has no history."""
     return client.list_versions(address.env, address.levels, address.definition, kind)
 
 
@@ -103,7 +108,7 @@ def read_version(client: ConfigDBClient, address: DocumentAddress, kind: str, nu
 
 
 def get_stored_format(data_source: str, levels: LevelPath, kind: str) -> formats.StoredFormat | None:
-    """Return the format of a document of the bookkeeping data source, or None for any other document."""
+    """Return the format of a document in the internal ``bookkeeping`` data source, or None for other documents."""
     if data_source != BOOKKEEPING_DATA_SOURCE:
         return None
     if kind == VALUES:
@@ -132,11 +137,16 @@ def update_document(
 ) -> DocumentEdit:
     """Read a document, apply ``transform`` and write the result.
 
-    If the server supports ETags and another client writes in between, start again. The history shows ``reason`` if the
-    user gave none. Pass ``reread`` if ``transform`` sends requests itself: on a server without ETags, the document is
-    then read once more, which detects a write that happened during those requests.
+    If the server supports ETags and another client modifies the document in the meantime, the update is retried.
 
-    Raises ``NewerFormatError`` for bookkeeping that a newer version wrote.
+    Args:
+        reason: The comment to record in the history if the user did not provide a comment.
+        reread: On a server without ETags, read the document again just before writing, to detect concurrent changes.
+            Use this if ``transform`` itself sends requests.
+
+    Raises:
+        ConcurrentChangeError: Every attempt conflicted with another client's write.
+        NewerFormatError: A document in the internal ``bookkeeping`` data source uses the format of a newer release.
     """
     put_document = client.put_values if kind == VALUES else client.put_overrides
     stored_format = get_stored_format(address.data_source, address.levels, kind)
@@ -149,7 +159,7 @@ def update_document(
             stored_format.check(current_document)
         new_document = transform(current_document)
         if stored_format is not None and not is_json_equal(current_document, new_document):
-            new_document = stored_format.stamp(new_document)
+            new_document = stored_format.add_version(new_document)
         change = DocumentEdit(address, kind, current_document, new_document)
         if is_json_equal(change.before, change.after):
             return change
@@ -192,7 +202,7 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
 
 
 def iter_version_contents(client: ConfigDBClient, address: DocumentAddress, kind: str) -> Iterator[Document]:
-    """Yield what a document has held, the newest first. A server without versions has only the present content."""
+    """Yield each version of a document, newest first. If the server has no history, yield only the current version."""
     if not client.keeps_versions:
         yield read_document(client, address, kind)
         return

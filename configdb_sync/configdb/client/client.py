@@ -1,6 +1,9 @@
 """The ConfigDB client, which works with the embedded server and both tuning-box versions (U6, U9, U13, U16, U17).
 
-Every method can raise the errors of ``ApiSession.call``, in addition to those that it documents.
+In the ConfigDB API, a data source is called a *definition*, and a *component* is a named group of definitions.
+
+In addition to its documented errors, every method can raise the errors of ``ApiSession.call``. If a write's response is
+lost, the client checks whether the write succeeded (RUN-07).
 """
 
 from __future__ import annotations
@@ -53,9 +56,9 @@ _MAX_PATCH_ATTEMPTS = 5
 
 
 class ConfigDBClient:
-    """A client for one ConfigDB server. Thread-safe.
+    """A thread-safe client for one ConfigDB server.
 
-    The documents that it returns share the values of their top-level keys, which must therefore not be modified.
+    Do not modify the values inside a returned document, because they may be shared with other documents.
     """
 
     def __init__(self, session: ApiSession) -> None:
@@ -85,19 +88,19 @@ class ConfigDBClient:
         return self._connection.get_capabilities()
 
     def probe_capabilities(self) -> Capabilities:
-        """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
+        """Query the server's capabilities without using the cached result, so that an outage raises an error."""
         return self._connection.probe_capabilities()
 
     # Components, definitions and environments
 
     def list_components(self) -> list[Component]:
-        """Return all components with their definitions."""
+        """Return all components with their data source definitions."""
         return self._connection.get("/components", list[Component])
 
     def create_component(self, name: str, data_sources: Sequence[str]) -> Component:
         """Create a component with one definition for each data source, and return it.
 
-        If a component with this name already exists, it is returned whatever its definitions are. Raises
+        If a component with this name already exists, it is returned unchanged, even if its definitions differ. Raises
         ``SettingsError`` for invalid or duplicate names.
         """
         for new_name in (name, *data_sources):
@@ -113,10 +116,14 @@ class ConfigDBClient:
         )
 
     def delete_empty_component(self, component_id: int) -> bool:
-        """Delete a component unless it has definitions. Return whether it no longer exists.
+        """Delete a component if it does not contain any data source definitions.
 
-        Raises ``UnsupportedError`` if the server cannot check this atomically, because it could then delete
-        definitions that were added in the meantime.
+        Returns:
+            True if the component was deleted or did not exist, and False if it is not empty.
+
+        Raises:
+            UnsupportedError: The server cannot check and delete atomically, so definitions that are added concurrently
+                could be lost.
         """
         if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
@@ -132,11 +139,16 @@ class ConfigDBClient:
     def get_definitions(
         self, environment: StoredEnvironment, components: Sequence[Component] | None = None
     ) -> dict[str, Definition]:
-        """Return an environment's definitions by name. Pass the server's ``components`` to save a request.
+        """Return an environment's data source definitions by name.
 
-        The first call after an upgrade of tuning-box 0.1.0 attaches the environment's extra components (F8).
+        On tuning-box 0.1.0, data sources that were added later are in components that are not attached to the
+        environment. The first call after the server is upgraded attaches these components (F8).
 
-        Raises ``ConfigDBError`` if two definitions share a name, because the server then fails every access by name.
+        Args:
+            components: The result of ``list_components``, if it is available. Passing it saves a request.
+
+        Raises:
+            ConfigDBError: Two definitions have the same name, which makes every request by that name fail.
         """
         if components is None:
             components = self.list_components()
@@ -162,15 +174,19 @@ class ConfigDBClient:
         return definitions_by_name
 
     def _attach_extra_components(self, environment: StoredEnvironment, component_ids: Sequence[int]) -> None:
-        """Attach the components if the server can, because such a server refuses even to read their documents."""
+        """Attach the given components to the environment, if the server supports updates.
+
+        Unlike tuning-box 0.1.0, servers that support updates reject even reads of an unattached component's documents.
+        """
         for component_id in component_ids:
             if component_id not in environment.components and self.get_capabilities().supports_updates:
                 self.attach_component(environment, component_id)
 
     def add_definition(self, component_id: int, name: str) -> Definition:
-        """Add a definition to a component unless one with this name exists, and return it.
+        """Add a data source definition to a component, and return the definition.
 
-        Requires ``supports_updates``.
+        If the component already contains a definition with this name, the existing definition is returned. Requires the
+        ``supports_updates`` capability.
         """
         _validate_name(name)
         self._connection.require_updates(f"add data source {name} to component {component_id}")
@@ -189,7 +205,8 @@ class ConfigDBClient:
             lambda body: json_bodies.convert(body, Definition),
             find_oldest_definition,
         )
-        # The server allows duplicate names. If another client added the same name at the same time, the older one wins.
+        # The server allows duplicate names. If another client added the same name concurrently, keep the older
+        # definition.
         oldest_definition = find_oldest_definition()
         if oldest_definition is None or oldest_definition.id == new_definition.id:
             return new_definition
@@ -197,17 +214,23 @@ class ConfigDBClient:
         return oldest_definition
 
     def move_definition(self, definition_id: int, component_id: int) -> None:
-        """Move a definition, with its values, to another component. Idempotent; requires ``supports_updates``.
+        """Move a data source definition and its values to another component.
 
-        Raises ``NotFoundError`` if the definition does not exist, and ``ConflictError`` if the component already has
-        one with the same name.
+        The operation is idempotent, and requires the ``supports_updates`` capability.
+
+        Raises:
+            NotFoundError: The definition does not exist.
+            ConflictError: The component already contains a definition with the same name.
         """
         self._connection.require_updates(f"move definition {definition_id} to component {component_id}")
         body = json_bodies.encode({"component_id": component_id})
         self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition_id}", body, idempotent=True))
 
     def delete_definition(self, definition_id: int) -> None:
-        """Delete a definition, if it exists, and its values in all environments. Requires ``supports_updates``."""
+        """Delete a data source definition and its values in all environments.
+
+        A missing definition is not an error. Requires the ``supports_updates`` capability.
+        """
         self._connection.require_updates(f"delete definition {definition_id}")
         self._delete(f"/resource_definitions/{definition_id}")
 
@@ -216,7 +239,7 @@ class ConfigDBClient:
         return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
 
     def list_fuel_environment_ids(self) -> set[int]:
-        """Return the IDs of the environments that stand for one in Fuel, whose IDs start at 1."""
+        """Return the IDs of the ConfigDB environments that represent Fuel environments, which are numbered from 1."""
         return {environment.id for environment in self.list_environments() if environment.id > 0}
 
     def get_environment(self, env_id: int) -> StoredEnvironment | None:
@@ -243,12 +266,12 @@ class ConfigDBClient:
             raise ConcurrentChangeError(
                 f"environment {env_id} already exists with components {list(environment.components)} and levels "
                 f"{list(environment.levels)}, not {list(component_ids)} and {list(level_names)}",
-                hint="another run created the environment at the same time; try again",
+                hint="another process created the environment at the same time; try again",
             )
         return environment
 
     def has_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> bool:
-        """Return whether an environment has exactly these levels. The order counts only if the server preserves it."""
+        """Return whether an environment has exactly these levels, ignoring order if the server does not preserve it."""
         if self.get_capabilities().preserves_level_order:
             return environment.levels == tuple(level_names)
         return sorted(environment.levels) == sorted(level_names)
@@ -287,7 +310,7 @@ class ConfigDBClient:
     def list_level_values(self, env_id: int, level_name: str) -> tuple[str, ...]:
         """Return the values of a hierarchy level, such as the node IDs for ``nodes``.
 
-        Raises ``UnsupportedError`` without ``supports_level_listing``.
+        Raises ``UnsupportedError`` if the server lacks the ``supports_level_listing`` capability.
         """
         capabilities = self.get_capabilities()
         if not capabilities.supports_level_listing:
@@ -326,7 +349,7 @@ class ConfigDBClient:
             return self._connection.get_document(path, partial(self._documents.loads, (definition_id, kind)))
 
     def hash_document(self, document: Document) -> str:
-        """Return ``jsonvalues.hash_document(document)``, without hashing again what other documents share with it."""
+        """Hash a document like ``jsonvalues.hash_document``, reusing cached digests of identical blocks."""
         return self._documents.hash_document(document)
 
     def put_values(
@@ -343,7 +366,7 @@ class ConfigDBClient:
 
         Args:
             document: A JSON object, or its encoded text. Anything else raises ``DocumentError``.
-            if_match: An ETag. If the stored document has another one, ``PreconditionError`` is raised.
+            if_match: The expected ETag. If the stored document's ETag differs, ``PreconditionError`` is raised.
             comment: Recorded in the server's history, unless the client's ``ChangeAuthor`` has a comment.
         """
         self._put_document(env_id, levels, definition_id, VALUES, document, if_match=if_match, comment=comment)
@@ -377,7 +400,7 @@ class ConfigDBClient:
         )
 
     def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
-        """Return the digests of all documents at a level by definition ID, or None without ``supports_etags``."""
+        """Return the digests of all documents at a level by definition ID, or None if the server cannot list them."""
         if not self.get_capabilities().supports_etags:
             return None
         path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"
@@ -385,9 +408,14 @@ class ConfigDBClient:
             return self._connection.get(path, EtagsByDefinition)
 
     def get_revision(self, env_id: int, run_id: str | None = None, since: int = 0) -> Revision | None:
-        """Return an environment's revision, or None if the server has none for it, as in release 0.1.0.
+        """Return an environment's revision, which counts the writes to its documents.
 
-        ``own_writes`` counts the writes of ``run_id`` after ``since``, the ``last_write`` of an earlier revision.
+        Args:
+            run_id: The sync run whose writes are counted separately, in ``Revision.own_writes``.
+            since: The ``last_write`` of an earlier revision. Only later writes are counted in ``own_writes``.
+
+        Returns:
+            The revision, or None if the server does not provide it (for example, tuning-box or configdb-sync 0.1.0).
         """
         if not self.keeps_versions:
             return None
@@ -398,9 +426,11 @@ class ConfigDBClient:
             return None
 
     def get_definition_revisions(self, env_id: int) -> dict[int, str] | None:
-        """Return a text that changes with any document of a definition, by definition ID, or None if there are none.
+        """Return a revision string for each data source, keyed by definition ID.
 
-        That is the case on tuning-box, and for an unknown environment. Definitions without documents are omitted.
+        The string changes whenever any of the data source's documents changes. Data sources without documents are
+        omitted. Returns None if the environment does not exist or the server, such as tuning-box, does not provide
+        revisions.
         """
         if not self.keeps_versions:
             return None
@@ -450,9 +480,10 @@ class ConfigDBClient:
     def _patch_environment(
         self, env_id: int, build_patch: Callable[[StoredEnvironment], dict[str, Json] | None], action: str
     ) -> StoredEnvironment:
-        """Send the patch that ``build_patch`` returns for the current environment, until it returns None.
+        """Read and patch an environment repeatedly, until ``build_patch`` returns None to indicate that it is done.
 
-        PATCH replaces whole lists, so only another read shows whether a concurrent writer has undone our change.
+        PATCH replaces whole lists, so a concurrent writer can undo the change. Reading the environment again detects
+        this.
         """
         for _ in range(_MAX_PATCH_ATTEMPTS):
             current = self.get_environment(env_id)
@@ -485,7 +516,7 @@ class ConfigDBClient:
             raise DocumentError("a ConfigDB document must be a JSON object")
 
         def is_stored() -> bool:
-            # The write may have succeeded even though its response was lost (RUN-07).
+            # The write may have succeeded even though its response was lost.
             try:
                 stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
                 return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))

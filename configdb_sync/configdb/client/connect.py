@@ -20,14 +20,15 @@ from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE
 
 if TYPE_CHECKING:
-    from configdb_sync.infrastructure.keystone.authentication import Login
+    from configdb_sync.infrastructure.keystone.authentication import KeystoneSession
 
 CATALOG = "catalog"
 
 CONFIGDB = urls.Peer(
     "ConfigDB",
     example_url="https://host:port/path, without a query or fragment",
-    login_hint="pass a token with --configdb-token-file FILE, or set a Keystone login if the server uses Keystone",
+    credentials_hint="pass a token with --configdb-token-file FILE, or set Keystone credentials if the server uses"
+    " Keystone",
     ca_option="--configdb-ca FILE",
 )
 
@@ -50,29 +51,32 @@ def connect(
 ) -> ConfigDBClient:
     """Return a client for the ConfigDB at ``endpoint``, which is a URL or ``catalog``.
 
-    With a URL, the client uses ``token`` or ``token_file``. Without either, it logs in with ``environ`` if the server
-    asks for a Keystone token. Nothing is sent before the first call.
+    If ``endpoint`` is a URL, the client authenticates with ``token`` or ``token_file``. If neither is given and the
+    server requires a Keystone token, the client uses the credentials in ``environ``. No request is sent until the
+    client is first used.
 
-    With ``catalog``, this logs in to Keystone with the ``OS_*`` variables or ``clouds.yaml`` of ``environ``, and uses
-    the endpoint of type ``config``. If there is none, it tries the URL that ``fallback`` returns.
+    If ``endpoint`` is ``catalog``, this function logs in to Keystone and looks up the ``config`` endpoint in the
+    service catalog. The credentials come from the ``OS_*`` variables in ``environ``, or from ``clouds.yaml``.
 
-    ``get_default_trust`` returns the certificates that verify a URL when no CA file is set.
+    Args:
+        fallback: A function that returns the URL to try if the catalog has no ``config`` endpoint.
+        get_default_trust: A function that returns the trusted certificates for a URL when no CA file is set.
 
     Raises:
         SettingsError: The endpoint, token or CA file is invalid.
-        ConfigDBError: The login failed, or the catalog has no ConfigDB endpoint or several.
+        ConfigDBError: Authentication failed, or the catalog does not contain exactly one ConfigDB endpoint.
     """
     token_source: tokens.TokenSource | None = None
     catalog_error: NotFoundError | None = None
 
     @functools.cache
-    def load_login() -> Login:
+    def load_keystone_session() -> KeystoneSession:
         # Imported here because keystoneauth takes longer to load than everything else together.
-        from configdb_sync.infrastructure.keystone.authentication import read_login
+        from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 
         variables = os.environ if environ is None else environ
         keystone_trust = get_default_trust(variables.get("OS_AUTH_URL", ""))
-        return read_login(
+        return create_keystone_session(
             variables,
             ca_file=ca_file,
             default_ca=keystone_trust.file,
@@ -82,7 +86,7 @@ def connect(
         )
 
     if endpoint == CATALOG:
-        login = load_login()
+        login = load_keystone_session()
         endpoint, catalog_error = _discover_endpoint(login, fallback)
         token_source, ca_file, insecure = login, ca_file or login.cloud.ca_file, login.insecure
     elif token is not None:
@@ -107,7 +111,14 @@ def connect(
         upgrade_to_tls=True,
     )
     transport = SerializingTransport(http_transport, timeout=(limits or TransferLimits()).read)
-    client = open_client(transport, token_source, author, policy, timing, load_login=load_login if environ else None)
+    client = open_client(
+        transport,
+        token_source,
+        author,
+        policy,
+        timing,
+        load_keystone_session=load_keystone_session if environ else None,
+    )
     if catalog_error is not None:
         _verify_fallback_url(client, catalog_error)
     return client
@@ -120,16 +131,16 @@ def open_client(
     policy: RetryPolicy | None = None,
     timing: Timing | None = None,
     *,
-    load_login: Callable[[], tokens.TokenSource] | None = None,
+    load_keystone_session: Callable[[], tokens.TokenSource] | None = None,
 ) -> ConfigDBClient:
-    """Return a client over a transport. See ``ApiSession`` for ``load_login``."""
+    """Return a client over a transport. See ``ApiSession`` for ``load_keystone_session``."""
     author_headers = api_paths.build_author_headers(author or ChangeAuthor())
     return ConfigDBClient(
         ApiSession(
             transport,
             CONFIGDB,
             token,
-            load_login=load_login,
+            load_keystone_session=load_keystone_session,
             write_headers=author_headers,
             resolve_redirect=api_paths.resolve_redirect,
             policy=policy,
@@ -138,19 +149,21 @@ def open_client(
     )
 
 
-def _discover_endpoint(login: Login, fallback: Callable[[], str | None] | None) -> tuple[str, NotFoundError | None]:
-    """Return ConfigDB's URL from the catalog, or else from ``fallback``.
+def _discover_endpoint(
+    keystone: KeystoneSession, fallback: Callable[[], str | None] | None
+) -> tuple[str, NotFoundError | None]:
+    """Find the ConfigDB URL in the Keystone catalog or with ``fallback``, and return ``(url, error)``.
 
-    The second item is None for a URL from the catalog. For a fallback URL, it is the error to raise if that URL turns
-    out not to serve ConfigDB.
+    ``error`` is None if the URL came from the catalog. Otherwise, the caller should raise ``error`` if the fallback URL
+    turns out not to be a ConfigDB server.
     """
-    login.get_token()
-    region, interface = login.cloud.region, login.cloud.interface
-    endpoint = login.find_endpoint(SERVICE_TYPE, interface, region)
+    keystone.get_token()
+    region, interface = keystone.cloud.region, keystone.cloud.interface
+    endpoint = keystone.find_endpoint(SERVICE_TYPE, interface, region)
     if endpoint is not None:
         return endpoint, None
     catalog_error = NotFoundError(
-        f"the catalog of Keystone {login.display_url} has no {interface} endpoint of type {SERVICE_TYPE}"
+        f"the catalog of Keystone {keystone.display_url} has no {interface} endpoint of type {SERVICE_TYPE}"
         f"{f' in region {region}' if region else ''}",
         hint="run `configdb-sync admin keystone register --url URL`, or pass --configdb URL",
     )

@@ -37,7 +37,7 @@ _EMBEDDED_SERVER_HEADER = re.compile(r"configdb-sync/\S")
 
 
 class ServerConnection:
-    """Sends requests to one server and knows its capabilities. Thread-safe."""
+    """A thread-safe connection to one ConfigDB server, which detects and caches the server's capabilities."""
 
     def __init__(self, session: ApiSession) -> None:
         self._session = session
@@ -67,21 +67,25 @@ class ServerConnection:
             return self._capabilities
 
     def probe_capabilities(self) -> Capabilities:
-        """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
+        """Query the server's capabilities without using the cached result, so that an outage raises an error."""
         capabilities = self._detect_capabilities()
         if not capabilities.supports_updates:
-            # Such a server is recognized by a missing route, which any other web server also lacks.
+            # tuning-box 0.1.0 is detected by a missing route. Unrelated web servers lack the route too, so confirm that
+            # this server is a ConfigDB.
             self.get("/components", list[Component])
         return capabilities
 
     def require_updates(self, action: str) -> None:
-        """Raise ``UnsupportedError`` if the server cannot change existing objects. ``action`` follows "cannot"."""
+        """Raise ``UnsupportedError`` if the server cannot modify existing components or environments.
+
+        ``action`` describes the operation for the error message, for example ``delete definition 5``.
+        """
         capabilities = self.get_capabilities()
         if not capabilities.supports_updates:
             raise UnsupportedError(
                 f"cannot {action}: {self.base_url} is {capabilities.server_name}, which cannot change existing"
                 " components or environments",
-                hint="create everything before the first run, or use the embedded server",
+                hint="create all components and environments before the first sync, or use the embedded server",
             )
 
     def require_history(self) -> None:
@@ -116,7 +120,8 @@ class ServerConnection:
         document = self._session.parse_response(call, response, parse_document, loads)
         etag = response.headers.get("etag")
         if etag is None and self._capabilities is not None and self._capabilities.supports_etags:
-            # This is not the server's own response. A write that is based on it must still be conditional.
+            # The server supports ETags, so this response did not come from it directly. Compute the ETag locally, so
+            # that a subsequent write is still conditional.
             etag = f'"{hash_document(document)}"'
         return document, etag
 
@@ -125,8 +130,8 @@ class ServerConnection:
     ) -> T:
         """POST ``body`` and return the new object.
 
-        If the request fails or its outcome is unknown, the result of ``find_existing`` is returned instead, unless
-        that is None (RUN-04).
+        If the request fails or its outcome is unknown, ``find_existing`` is called to check whether the object already
+        exists. If it finds the object, that object is returned (RUN-04).
         """
         existing_object: T | None = None
 
@@ -155,7 +160,7 @@ class ServerConnection:
 
     @contextmanager
     def explain_missing_names(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
-        """Turn the 404 of a request for a level's documents into an ``UnknownNameError`` that names what is missing."""
+        """Convert a 404 into an ``UnknownNameError`` that identifies the missing environment, level or data source."""
         try:
             yield
         except NotFoundError as error:
@@ -167,7 +172,7 @@ class ServerConnection:
     def _explain_not_found(
         self, error: NotFoundError, env_id: int, levels: LevelPath, definition_id: int | None
     ) -> ConfigDBError:
-        """Return an error that names the missing environment, level or data source, or ``error`` if that fails."""
+        """Return an error that identifies the missing environment, level or data source, falling back to ``error``."""
         try:
             environment = self.get_environment(env_id)
         except ConfigDBError:
@@ -182,7 +187,8 @@ class ServerConnection:
         return UnknownNameError(f"{request_line}: {reason}", request_id=error.request_id)
 
     def _detect_capabilities(self) -> Capabilities:
-        # Ask only for definitions without a component. There normally are none, whereas the full list may be large.
+        # Request only the definitions without a component. This list is normally empty, whereas the full list may be
+        # large.
         call = ApiCall("GET", "/resource_definitions?component_id=", idempotent=True, accept=frozenset({404, 405}))
         response = self._session.call(call)
         if _is_embedded_server(response):
@@ -198,13 +204,15 @@ def _is_embedded_server(response: HttpResponse) -> bool:
 
 
 class SerializingTransport:
-    """Sends one request at a time, until the server identifies itself as the embedded one (U6, R1). Thread-safe.
+    """A thread-safe transport that sends one request at a time, to protect tuning-box (U6, R1).
 
-    tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, overlapping requests leave duplicate
-    rows, which break a level for good. On SQLite, they fail with "database is locked", even for different nodes.
+    tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, concurrent requests create duplicate
+    rows, which permanently break a level. On SQLite, they fail with "database is locked", even for different nodes.
+    Concurrent requests are therefore allowed only after a response identifies the server as the embedded server.
 
-    A request waits for its turn as long as others get responses, so that a long queue fails no stage (F8). It gives up
-    after ``timeout`` seconds without one, so that the timeouts of a hung server do not add up.
+    A queued request keeps waiting as long as the server responds to other requests, so that a long queue does not fail
+    a deployment stage (F8). If the server sends no response for ``timeout`` seconds, the queued request fails. This
+    prevents timeouts from adding up when the server hangs.
     """
 
     def __init__(self, transport: Transport, timeout: float) -> None:
@@ -220,7 +228,7 @@ class SerializingTransport:
         return self._transport.base_url
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        """Send a request; see ``Transport.send``. Raises ``ConnectionLostError`` if its turn does not come in time."""
+        """Send a request (see ``Transport.send``). Raises ``ConnectionLostError`` if it times out in the queue."""
         if self._allows_concurrency:
             return self._transport.send(request)
         self._wait_for_turn()

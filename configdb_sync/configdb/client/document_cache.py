@@ -1,4 +1,4 @@
-"""Read the documents of many nodes, most of which are nearly identical."""
+"""A cache that avoids downloading identical documents for many nodes."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import Etags
 
 _MAX_DOCUMENTS_PER_SOURCE = 8
-"""Documents cached per data source. Nodes with the same roles often have the same document."""
+"""The number of documents to cache per data source. Nodes with the same roles often have identical documents."""
 
 
 class DocumentCache:
-    """Skips documents whose digest it has seen. Thread-safe."""
+    """A thread-safe cache that downloads a document only if no cached document has the same digest."""
 
     def __init__(self, client: ConfigDBClient, environment_id: int) -> None:
         self._client = client
@@ -35,7 +35,7 @@ class DocumentCache:
     ) -> Document:
         """Return a document, which the caller must not modify. Raises ``ConfigDBError``.
 
-        ``etags`` are the digests at ``levels``, or None if the server provides none.
+        ``etags`` are the digests at ``levels``, or None if the server does not provide digests.
         """
         digest = getattr(etags[definition_id], kind) if etags and definition_id in etags else None
         if digest == EMPTY_DIGEST:

@@ -1,6 +1,6 @@
-"""Export and import of a whole environment, and the private files in which a dump is stored.
+"""Export an environment from ConfigDB to a dump, and import it again.
 
-A dump is a directory with a manifest, ``environment.json``, and one file for each data source at each level.
+A dump is a private directory with a manifest, ``environment.json``, and one file for each data source at each level.
 """
 
 from __future__ import annotations
@@ -57,9 +57,9 @@ class Manifest(msgspec.Struct, frozen=True):
     levels: tuple[str, ...]
     components: tuple[DumpComponent, ...]
     files: tuple[str, ...] = ()
-    """The names of the dump's other files, so that a load can detect a missing one."""
+    """The names of the document files in the dump, which are used to detect missing files."""
     digests: dict[str, str] = msgspec.field(default_factory=dict)
-    """The SHA-256 of those files by name, so that a load can detect a damaged one (R8). A file need not have one."""
+    """The SHA-256 of each document file by name, used to detect damage (R8). Files without a digest are not checked."""
 
 
 class DumpEntry(msgspec.Struct, frozen=True):
@@ -82,7 +82,7 @@ class DumpEntry(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class LoadResult:
-    """The number of documents that a load wrote, and of those that were already up to date."""
+    """The result of loading a dump: how many documents were written, and how many were already up to date."""
 
     written: int
     unchanged: int
@@ -148,11 +148,17 @@ class EnvironmentImport:
         self._manifest = manifest
 
     def load(self, documents: Iterable[DumpEntry], *, replace: bool) -> LoadResult:
-        """Create whatever the environment lacks, and write the documents. Other documents are left alone.
+        """Write the documents to ConfigDB, creating the environment, components and data sources if necessary.
 
-        Without ``replace``, a stored document with different content raises ``LoadConflictError`` before anything is
-        written. That check iterates ``documents`` a second time. Raises ``EnvironmentMismatchError`` if the
-        environment has different levels.
+        Stored documents that are not in the dump are left unchanged.
+
+        Args:
+            documents: The entries of the dump. Unless ``replace`` is true, they may be iterated twice.
+            replace: Whether to overwrite stored documents that differ from the dump.
+
+        Raises:
+            LoadConflictError: A stored document differs and ``replace`` is false. Nothing is written in this case.
+            EnvironmentMismatchError: The environment exists with different levels.
         """
         environment = self._client.get_environment(self._manifest.env)
         if environment is not None:
@@ -245,7 +251,10 @@ def renumber_manifest(manifest: Manifest, new_env_id: int) -> Manifest:
 
 
 def _iter_level_paths(client: ConfigDBClient, environment: StoredEnvironment) -> Iterator[LevelPath]:
-    """Yield one path to each value of each level. A document belongs to its innermost level, so any path will do."""
+    """Yield one level path for each value of each hierarchy level.
+
+    ConfigDB locates a document by the last level in its path only, so the choice of parent values does not matter.
+    """
     values_by_level = {level: client.list_level_values(environment.id, level) for level in environment.levels}
     parent_path: LevelPath = ()
     for level, level_values in values_by_level.items():
@@ -262,8 +271,9 @@ def _iter_level_paths(client: ConfigDBClient, environment: StoredEnvironment) ->
 def write_dump(directory: Path, export: EnvironmentExport, keyring: Keyring | None, state_path: Path) -> int:
     """Write a dump to a new or empty directory, and return the number of documents.
 
-    The files appear only once all of them are written, so a dump that failed or was killed can be repeated. With a
-    ``keyring``, they are encrypted (U30). Raises ``SettingsError`` if the directory is unusable or not empty.
+    The files are moved into place only after all of them are written, so a failed or interrupted dump can be retried.
+    If ``keyring`` is given, the files are encrypted (U30). Raises ``SettingsError`` if the directory is unusable or not
+    empty.
     """
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -310,10 +320,12 @@ class DumpFiles:
 
 
 def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, DumpFiles]:
-    """Open a dump and validate all its files, so that a broken one is detected before anything is loaded.
+    """Open a dump and validate all its files, so that problems are detected before anything is loaded.
 
-    Raises ``SettingsError`` if the directory has no dump, ``InvalidDumpError`` for a missing or invalid file, and
-    ``StateError`` for a file that is encrypted with a key that is not in ``keyring``.
+    Raises:
+        SettingsError: The directory does not contain a dump.
+        InvalidDumpError: A file is missing or invalid.
+        StateError: A file is encrypted with a key that is not in ``keyring``.
     """
     cipher = ColumnCipher(f"the dump {directory}", keyring)
     manifest_path = directory / MANIFEST_FILE
@@ -329,12 +341,12 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
         for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
             if stored_format := get_stored_format(entry.data_source, entry.levels, kind):
                 stored_format.check(document, f"the dump {directory}")
-        # A document belongs to its innermost level, whatever path leads to it.
+        # Two paths with the same last level refer to the same document.
         digest = jsonvalues.hash_value([entry.values, entry.overrides])
         if digests_by_document.setdefault((entry.levels[-1:], entry.data_source), digest) != digest:
             raise InvalidDumpError(
                 f"{directory} has two different files for {entry.data_source!r} at {format_level_path(entry.levels)}",
-                hint=f"remove one of them, also from {MANIFEST_FILE}",
+                hint=f"delete one of the two files, and remove its entry from {MANIFEST_FILE}",
             )
         if entry.data_source not in data_sources:
             raise InvalidDumpError(
@@ -361,18 +373,19 @@ def _check_file_names(directory: Path, manifest: Manifest) -> None:
 
 
 def _check_digests(directory: Path, manifest: Manifest) -> None:
-    """Raise ``InvalidDumpError`` if a file has changed. All files must be readable."""
+    """Raise ``InvalidDumpError`` if a file does not match its digest in the manifest. The files must be readable."""
     for name in manifest.files:
         digest = hashlib.sha256((directory / name).read_bytes()).hexdigest()
         if digest != manifest.digests.get(name, digest):
             raise InvalidDumpError(
                 f"{directory / name} is damaged or was modified, so nothing was loaded",
-                hint=f'use another dump; if you edited the file, remove it from "digests" in {MANIFEST_FILE}',
+                hint='use another dump. If you edited the file on purpose, remove its entry from "digests" in'
+                f" {MANIFEST_FILE}",
             )
 
 
 def _build_file_name(levels: LevelPath, data_source: str) -> str:
-    """Return a readable prefix, followed by a digest that makes the name unique."""
+    """Return the file name for a dump entry: a readable prefix, followed by a digest that makes the name unique."""
     level_words = [word for level in levels for word in level] or ["root"]
     prefix = re.sub(r"[^A-Za-z0-9_-]+", "_", "-".join([*level_words, data_source]))[:80]
     digest = hashlib.sha256(jsonvalues.dumps([levels, data_source]).encode("ascii")).hexdigest()
@@ -385,7 +398,7 @@ def _read_file(path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}", hint=_DUMP_HINT) from error
     except jsonvalues.DuplicateJsonKeyError:
-        raise InvalidDumpError(f"{path} has a duplicate key", hint="remove one of the two") from None
+        raise InvalidDumpError(f"{path} has a duplicate key", hint="remove one of the two keys") from None
     except msgspec.ValidationError as error:
         raise InvalidDumpError(
             f"{path} is not a valid dump file: {describe_validation_error(error)}", hint=_DUMP_HINT

@@ -51,9 +51,9 @@ def has_key(document: Document, path: KeyPath) -> bool:
 def set_value(document: Document, base: Document, path: KeyPath, value: Json) -> dict[str, Json]:
     """Return a copy of ``document`` with ``value`` at ``path``.
 
-    If ``document`` lacks the top-level key, the block is copied from ``base``, the effective data, so that its other
-    leaves are preserved. Missing mappings are created, but list indexes must exist. Raises ``NoSuchKeyError`` if a
-    parent is a scalar.
+    ``base`` is the effective data. If ``document`` lacks the top-level key, the block is first copied from ``base``, so
+    that its other nested keys are preserved. Missing mappings are created, but list indexes must exist. Raises
+    ``NoSuchKeyError`` if a parent is a scalar.
     """
     top_key, subpath = path[0], path[1:]
     if not subpath:
@@ -72,7 +72,7 @@ def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[
     """Return a copy of ``overrides`` without the override at ``path``. Raises ``NotOverriddenError``.
 
     ``base`` is the effective data without these overrides. A nested key is reset to its value in ``base``, or removed
-    if it has none. If the block then equals the one in ``base``, the whole block is removed.
+    if ``base`` does not contain it. If the top-level block then matches ``base``, the whole block is removed.
     """
     top_key, subpath = path[0], path[1:]
     if top_key not in overrides:
@@ -137,7 +137,7 @@ def _remove_nested(container: Json, path: KeyPath) -> Json:
 
 
 def _remove_and_prune(overrides: Document, base: Document, path: KeyPath) -> Json:
-    """Return the block without the leaf, and without any empty mappings that existed only to hold it."""
+    """Return the block without the key at ``path``, also removing empty parent mappings that are not in ``base``."""
     document: Json = _remove_nested(overrides, path)
     for depth in range(len(path) - 1, 1, -1):
         parent_path = path[:depth]
@@ -155,7 +155,7 @@ def _parse_index(items: list[Json], key: str) -> int | None:
 
 
 def _build_key_hint(container: Json, missing_key: str = "") -> str:
-    """Return a hint that lists the keys or indexes of ``container``, and those similar to ``missing_key``."""
+    """Return a hint that lists the keys or indexes of ``container``, and suggests keys similar to ``missing_key``."""
     if isinstance(container, dict):
         keys = sorted(key for key in container if not may_be_secret(key))
         key_list = ", ".join(keys[:_MAX_KEYS_IN_HINT]) + (", ..." if len(keys) > _MAX_KEYS_IN_HINT else "")

@@ -1,8 +1,10 @@
-"""ConfigDB's merge rule, shared by the embedded server and ``plan`` (U20).
+"""ConfigDB's merge algorithm, shared by the embedded server and the ``plan`` command (U20).
 
-From the root down to the requested level, each level's values and then its overrides replace whole top-level keys
-(``docs/reference/configdb-api.md``, Effective data). Nested mappings are not merged, keys are never removed, and a
-value at a deeper level wins over an override above it. Each key keeps the position at which it first appeared.
+Levels are merged from the root down to the requested level. At each level, the values are applied first and then the
+overrides. A value at a deeper level therefore takes precedence over an override at a higher level.
+
+Each step replaces whole top-level keys. Nested mappings are not merged, keys are never removed, and each key keeps the
+position at which it first appeared. See "Effective data" in ``docs/reference/configdb-api.md``.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ class Definition(msgspec.Struct, frozen=True):
 
 
 class Component(msgspec.Struct, frozen=True):
-    """A named group of definitions, which are sorted by ID."""
+    """A named group of data source definitions, sorted by ID."""
 
     id: int
     name: str
@@ -40,9 +40,12 @@ class Component(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class StoredEnvironment:
-    """An environment with the IDs of its components and its hierarchy levels, outermost first.
+    """An environment in ConfigDB.
 
-    ``is_new`` is true if the server has just created it at our request, so that it has no documents yet.
+    Attributes:
+        components: The IDs of the environment's components.
+        levels: The names of the hierarchy levels, outermost first.
+        is_new: Whether this client has just created the environment, in which case it has no documents yet.
     """
 
     id: int
@@ -55,10 +58,11 @@ class StoredEnvironment:
         return component.id in self.components or self.has_extra_component(component)
 
     def has_extra_component(self, component: Component) -> bool:
-        """Return whether a component belongs to this environment by its name.
+        """Return whether a component's name shows that it holds a data source added to this environment later.
 
-        tuning-box 0.1.0 can change neither an environment nor a component, but it lets an environment store documents
-        for the definitions of any component. So there, each data source that is added later gets its own component.
+        tuning-box 0.1.0 cannot modify environments or components, but it lets an environment store documents for any
+        component's data sources. On that server, each data source that is added later is placed in a separate
+        component, which is associated with the environment only by its name.
         """
         if len(component.definitions) != 1:
             return False
@@ -135,7 +139,10 @@ class Revision(msgspec.Struct, frozen=True):
 
 
 class DefinitionRevisions(msgspec.Struct, frozen=True):
-    """The revision of each definition that has documents, by its ID. Servers up to release 0.1.1 report none."""
+    """The revision of each data source that has documents, keyed by definition ID.
+
+    ``definitions`` is None if the server runs configdb-sync 0.1.1 or earlier.
+    """
 
     definitions: dict[int, str] | None = None
 
@@ -192,16 +199,16 @@ class DocumentEdit:
 
 
 def parse_document(body: Json) -> dict[str, Json]:
-    """Return a response body as a document.
+    """Validate a response body and return it as a document.
 
-    Raises ``ValueError`` unless it is a JSON object, and if it looks like an error from ConfigDB or Keystone that was
-    sent with a success status. The message never includes the document's content.
+    Raises ``ValueError`` if the body is not a JSON object, or if it looks like a ConfigDB or Keystone error that was
+    sent with a success status. The error message never includes the document's content.
     """
     if not isinstance(body, dict):
         raise ValueError(f"expected a JSON object, got {describe_type(body)}")
     status = body.get("status")
     if body.keys() <= {"message", "status", "msg"} and isinstance(status, int) and status >= 400:
-        raise ValueError(f"the body is an error with status {status}")
+        raise ValueError(f"the response body reports error status {status}")
     error = body.get("error")
     if (
         body.keys() == {"error"}
@@ -209,5 +216,5 @@ def parse_document(body: Json) -> dict[str, Json]:
         and isinstance(error.get("code"), int)
         and "message" in error
     ):
-        raise ValueError(f"the body is an error with code {error['code']}")
+        raise ValueError(f"the response body reports error code {error['code']}")
     return body

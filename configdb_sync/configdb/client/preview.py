@@ -12,9 +12,10 @@ from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddre
 
 
 class PreviewClient(ConfigDBClient):
-    """Reads through ``client``'s connections, but returns the given documents at their addresses. Do not write to it.
+    """A client that returns the given ``overrides`` and ``values`` in place of the stored documents.
 
-    Replaced documents, and effective data that depends on them, have no digests.
+    All other documents are read through the connections of ``client``. Do not use this client for writes. Digests are
+    not available for replaced documents, or for effective data that depends on them.
     """
 
     def __init__(
@@ -23,7 +24,7 @@ class PreviewClient(ConfigDBClient):
         overrides: Mapping[DocumentAddress, dict[str, Json]],
         values: Mapping[DocumentAddress, dict[str, Json]] | None = None,
     ) -> None:
-        self._connection, self._documents = client._connection, client._documents  # noqa: SLF001  # of the base class
+        self._connection, self._documents = client._connection, client._documents  # noqa: SLF001  # same base class
         self._replacements = {
             (kind, address.env, address.levels, address.definition): document
             for kind, documents in ((OVERRIDES, overrides), (VALUES, values or {}))
@@ -33,7 +34,10 @@ class PreviewClient(ConfigDBClient):
     def get_with_etag(
         self, env_id: int, levels: LevelPath, definition_id: int, kind: str
     ) -> tuple[dict[str, Json], str | None]:
-        """Return the replacement or the recomputed effective data, without an ETag, or else the stored document."""
+        """Return a document as it would be after the previewed change, together with its ETag.
+
+        The ETag is None for a replaced document, and for effective data that depends on a replaced document.
+        """
         if (kind, env_id, levels, definition_id) in self._replacements:
             return dict(self._replacements[kind, env_id, levels, definition_id]), None
         if kind == "values?effective" and self._depends_on_replacement(env_id, levels, definition_id):
@@ -48,7 +52,7 @@ class PreviewClient(ConfigDBClient):
         return super().get_with_etag(env_id, levels, definition_id, kind)
 
     def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
-        """Return the server's digests, except those that a replacement invalidates."""
+        """Return the server's digests, omitting the data sources that the previewed change affects."""
         server_etags = super().get_etags(env_id, levels)
         if server_etags is None:
             return None

@@ -1,4 +1,4 @@
-"""Parses user input as a named type, and renders values in a named format (U16)."""
+"""Parse user input as a given type, such as ``int``, and render values as plain text, JSON or YAML (U16)."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ def render_lookup(lookup_result: Mapping[str, tuple[Json, str]], output_format: 
 
 
 def iter_leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:
-    """Yield each leaf of mappings and lists with its path."""
+    """Yield ``(path, value)`` for each scalar in a nested structure of mappings and lists."""
     if isinstance(value, dict):
         for key, child in value.items():
             yield from iter_leaves(child, (*path, key))

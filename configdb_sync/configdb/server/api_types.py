@@ -18,7 +18,7 @@ NumericString = Annotated[str, Meta(pattern=r"\A[0-9]{1,19}\Z")]
 
 
 def check_name(name: str, object_type: str) -> None:
-    """Raise ``InvalidDataError`` unless both databases can store ``name`` as the name of an object."""
+    """Raise ``InvalidDataError`` if an object name cannot be stored in both SQLite and PostgreSQL."""
     if not 1 <= len(name) <= MAX_NAME_LENGTH:
         raise InvalidDataError(f"a {object_type} name must have 1 to {MAX_NAME_LENGTH} characters, not {len(name)}")
     if "\0" in name or not is_valid_unicode(name):
@@ -127,7 +127,7 @@ class ComponentList(Struct):
 
 
 class EnvironmentCreate(ComponentList):
-    """A new environment. The levels are in merge order. Without an ID, the next free one is used."""
+    """A new environment, with its levels in merge order. If ``id`` is omitted, the next free ID is used."""
 
     hierarchy_levels: list[str]
     id: Id | NumericString | None = None
@@ -225,9 +225,14 @@ class DefinitionSummary(Struct):
 
 
 class RevisionResponse(Struct):
-    """The number of writes to an environment's documents, the ID of the last, and how many were the caller's.
+    """The write counters of an environment, which let a client detect changes with a single request.
 
-    ``definitions`` has the revision of each definition that has been written to, by its ID.
+    Attributes:
+        writes: The total number of writes to the environment's documents.
+        last_write: The ID of the most recent write.
+        own_writes: The number of writes by the run in the ``run`` query parameter, counted after the write ID in the
+            ``since`` parameter.
+        definitions: The revision of each resource definition that has been written to, keyed by definition ID.
     """
 
     writes: int
@@ -252,7 +257,11 @@ class OverridesResponse(Struct):
 
 
 class ErrorResponse(Struct):
-    """An error. tuning-box uses ``msg`` in one mode and ``message`` in the other, so both are sent."""
+    """The body of an error response.
+
+    tuning-box returns the error text in either ``msg`` or ``message``, depending on how it is run, so this server sends
+    both fields.
+    """
 
     msg: str
     message: str

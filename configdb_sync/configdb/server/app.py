@@ -1,4 +1,4 @@
-"""The WSGI application of the ConfigDB server, and the function that serves it."""
+"""The WSGI application of the ConfigDB server, and the function that serves it (R8)."""
 
 from __future__ import annotations
 
@@ -95,12 +95,15 @@ class ConfigDBApplication:
                 raise
             response = render_error(_log_and_convert_error(error))
         response.headers[PRODUCT_HEADER] = PRODUCT
-        # Documents contain passwords, and a stale one would undo overrides (R8).
+        # Responses must not be cached: documents contain passwords, and a stale document would undo overrides.
         response.headers["Cache-Control"] = "no-store"
         return response(environ, start_response)
 
     def with_hooks(self, create_hooks: Callable[[ConfigDBApplication], SyncHooks]) -> ConfigDBApplication:
-        """Return a server for other tools. ``create_hooks`` receives an unrestricted one, for the hooks' requests."""
+        """Return a copy of the application that runs the sync hooks for requests from third-party clients.
+
+        ``create_hooks`` receives another copy without access control, which the hooks use for their own requests.
+        """
         unrestricted = replace(self, access=OpenAccess(), policy=None, behind_proxy=False, in_process=True)
         return replace(self, hooks=create_hooks(unrestricted))
 
@@ -113,7 +116,8 @@ class ConfigDBApplication:
         caller = self._authenticate(http_request)
         route, arguments = match_route(http_request.method, _decode_path(http_request))
         check_unique_names(http_request.args.items(multi=True), "query parameter")
-        # With Keystone, the history's author is the user. Otherwise the client may name one in a header.
+        # With Keystone, the history records the authenticated user as the author. With other authentication methods,
+        # the client may specify the author in a header.
         author = (caller.user_id is None and decode_header(http_request.headers, AUTHOR_HEADER)) or caller.name
         request = ConfigDBRequest(
             http_request, self.database, self.limits, author, self.clock, self.content_reader, self.render_metrics
@@ -133,7 +137,7 @@ class ConfigDBApplication:
 
 
 def _log_and_convert_error(error: Exception) -> HTTPError:
-    """Map an exception to the HTTP error that the client gets, and log it if the server is at fault."""
+    """Convert an exception to an HTTP error for the client, and log server-side errors."""
     match error:
         case HTTPError():
             if error.status >= 500:
@@ -187,17 +191,19 @@ def create_app(
 
     Args:
         database_url: An SQLite or PostgreSQL URL.
-        access: The authentication method. The default lets everyone in, and is meant for in-process use.
-        policy: Decides what a caller may do. By default, the default rules apply (T16).
+        access: The authentication method. The default accepts all requests, and is meant for in-process use.
+        policy: The authorization policy (T16). If None, the default policy rules apply.
         limits: Size limits.
         clock: Returns the timezone-aware time to record for a change.
         connections: The size of the database connection pool.
         behind_proxy: Whether to take the client's address from X-Forwarded-For.
         render_metrics: Returns the body of ``/metrics``. None disables that route.
-        in_process: Whether to raise a ``StateError`` to the caller, who owns the database, instead of responding.
+        in_process: Whether the client runs in the same process. If true, a ``StateError`` propagates to the client
+            instead of being converted to an HTTP response.
     """
     if policy is None and not isinstance(access, OpenAccess):
-        # Deferred: oslo.policy is slow to load. Commands do without it, because with open access all are operators.
+        # Imported here because oslo.policy is slow to load. CLI commands do not need a policy: they use open access,
+        # which treats every caller as an operator.
         from configdb_sync.infrastructure.policy import enforcer
 
         policy = enforcer.Policy(SystemClock(), build_default_rules())
@@ -216,7 +222,7 @@ def create_app(
 
 @dataclass(frozen=True)
 class ServerSettings:
-    """The settings of a server process. Each worker calls the factories ``access`` and ``policy``."""
+    """The settings of a server process. Each worker calls the ``access`` and ``policy`` factories."""
 
     listen: ListenAddress
     transport: TransportOptions
@@ -230,7 +236,12 @@ class ServerSettings:
 
 
 def check_settings(settings: ServerSettings) -> None:
-    """Raise ``SettingsError`` if the server would expose passwords, and ``StateError`` for an unusable database."""
+    """Check that the server can start safely with these settings.
+
+    Raises:
+        SettingsError: The settings would expose passwords on the network.
+        StateError: The database cannot be used.
+    """
     # Imported here because the in-process server does not need Tornado.
     from configdb_sync.infrastructure.web.service import check_exposure
 
@@ -239,11 +250,15 @@ def check_settings(settings: ServerSettings) -> None:
 
 
 def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
-    """Run the server until SIGTERM or SIGINT. ``announce`` is called with the URL once it accepts connections.
+    """Run the server until it receives SIGTERM or SIGINT.
 
-    Raises what ``check_settings`` raises, and ``SettingsError`` if the address cannot be bound.
+    ``announce`` is called with the server's URL as soon as the server accepts connections.
+
+    Raises:
+        SettingsError: The settings would expose passwords, or the address cannot be bound.
+        StateError: The database cannot be used.
     """
-    # Deferred, as in check_settings.
+    # Imported here because the in-process server does not need Tornado.
     from configdb_sync.infrastructure.web.service import run_service
 
     listen, options = settings.listen, settings.transport

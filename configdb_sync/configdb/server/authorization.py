@@ -1,7 +1,7 @@
-"""Apply the policy to a request of the ConfigDB API (T16).
+"""Apply the authorization policy to ConfigDB API requests (T16).
 
-A rule is decided from the caller and the URL alone, before anything is looked up. A 403 therefore looks the same
-whether or not the object exists.
+A policy rule is evaluated using only the caller and the URL, before the requested object is looked up. A 403 response
+therefore does not reveal whether the object exists.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 def authorize(
     policy: Policy, caller: Caller, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
 ) -> ConfigDBRequest:
-    """Return the request, limited to the environments that the caller may see. Raises ``HTTPError`` 403.
+    """Authorize a request, and return it restricted to the environments that the caller may see.
 
-    ``arguments`` are those of the route's handler.
+    ``arguments`` are the URL arguments for the route's handler. Raises ``HTTPError`` 403 if access is denied.
     """
     rule, environment_id = route.select_rule(request.args), arguments.get("environment_id")
     if rule is None:
@@ -43,7 +43,7 @@ def authorize(
             raise build_forbidden_error(rule, caller)
         return replace(request, visible_environments=visible_ids)
     if "path" in arguments and not policy.is_allowed(ConfigDBRule.BOOKKEEPING, caller, environment=environment_id):
-        # A URL may name the data source by its ID, so only the database can tell.
+        # The URL may specify the data source by ID, so recognizing the bookkeeping data source requires a query.
         def is_bookkeeping(connection: Connection) -> bool:
             location = locate_document(connection, arguments["environment_id"], arguments["path"])
             return is_bookkeeping_document(connection, location)

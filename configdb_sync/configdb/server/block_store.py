@@ -1,4 +1,8 @@
-"""Stores the large members of documents once, and deletes those that no version uses. See ``contents``."""
+"""Deduplicated storage for the large top-level values (blocks) of documents.
+
+Each block is stored once, and is deleted when no document version refers to it. The ``contents`` module describes the
+storage format.
+"""
 
 from __future__ import annotations
 
@@ -27,13 +31,14 @@ _DELETE_ALL_UNUSED = sa.delete(blocks).where(~sa.exists().where(version_blocks.c
 _IS_RELEASED = blocks.c.address == sa.bindparam("released")
 _DELETE_UNUSED = _DELETE_ALL_UNUSED.where(_IS_RELEASED)
 _LOCK_BLOCK = sa.select(blocks.c.address).where(_IS_RELEASED).with_for_update(key_share=True)
-"""FOR NO KEY UPDATE, which does not wait for transactions that only add a reference."""
+"""Locks a block with FOR NO KEY UPDATE, which does not wait for transactions that only add a reference to it."""
 
 
 def write_blocks(connection: Connection, version_id: int, content: DocumentContent) -> None:
-    """Refer a version to the blocks of its content, and store those that are new.
+    """Store the new blocks of a document version, and link the version to all of its blocks.
 
-    Raises ``IntegrityError`` if a concurrent transaction deletes one of them as unused. The caller must then retry.
+    Raises ``IntegrityError`` if a concurrent transaction deletes one of the blocks as unused. The caller must then
+    retry.
     """
     cipher = get_cipher(connection.dialect)
     members = (member for member in content.members.values() if member.is_block)
@@ -59,16 +64,18 @@ def read_blocks(connection: Connection, version_id: int) -> Sequence[bytes]:
 
 
 def release_blocks(connection: Connection, version_ids: sa.Select[Any]) -> None:
-    """Remove the references of the selected versions, and delete the blocks that only they used."""
+    """Unlink the selected versions from their blocks, and delete the blocks that become unused."""
     statement = sa.delete(version_blocks).where(version_blocks.c.version_id.in_(version_ids))
     for address in sorted(set(connection.scalars(statement.returning(version_blocks.c.address)))):
-        # Two transactions that remove the last two references would otherwise each see the other's, and keep the block.
+        # Without the lock, two transactions that remove the last two references would each still see the other
+        # reference, and neither would delete the block.
         connection.execute(_LOCK_BLOCK, {"released": address})
         connection.execute(_DELETE_UNUSED, {"released": address})
 
 
 def delete_unused_blocks(database: Database) -> None:
     """Delete all blocks that no version refers to. Call this after documents were deleted."""
-    # A concurrent write may reuse one of them. The foreign key then aborts this sweep, and a later one cleans up.
+    # If a concurrent write reuses one of the blocks, the foreign key aborts the deletion. A later call deletes the
+    # remaining unused blocks.
     with contextlib.suppress(IntegrityError):
         database.write(lambda connection: connection.execute(_DELETE_ALL_UNUSED).rowcount, retry_on_conflict=True)

@@ -45,7 +45,10 @@ _SELECT_DEFINITIONS = select(_DEFINITIONS).order_by(_DEFINITIONS.c.id)
 
 
 def list_components(request: ConfigDBRequest) -> ApiResponse:
-    """List the components with their definitions, ordered by ID. Some callers only see those of some environments."""
+    """List the components with their resource definitions, ordered by ID.
+
+    If the caller is restricted to certain environments, only the components of those environments are listed.
+    """
 
     def fetch_visible_components(connection: Connection) -> list[ComponentResponse]:
         components = _fetch_components(connection)
@@ -84,10 +87,10 @@ def show_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
 
 
 def update_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
-    """Rename a component or replace its definitions.
+    """Rename a component or replace its resource definitions.
 
-    Listed definitions of other components are moved here with their documents. Definitions that are no longer listed
-    are deleted with their documents.
+    If the request lists a definition that belongs to another component, the definition is moved to this component with
+    its documents. Definitions that are missing from the new list are deleted with their documents.
     """
     with request.prefer_not_found(lambda connection: _check_component_exists(connection, component_id)):
         body = convert_body(request.read_json(), ComponentUpdate)
@@ -116,7 +119,7 @@ def delete_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
 
 
 def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
-    """Delete a component only if it has no definitions, so that one added concurrently is never lost."""
+    """Delete a component only if it is empty, so that a concurrently added resource definition is never lost."""
 
     def delete_if_empty(connection: Connection) -> None:
         _check_component_exists(connection, component_id)
@@ -168,7 +171,11 @@ def _check_component_exists(connection: Connection, component_id: int) -> None:
 
 
 def list_definitions(request: ConfigDBRequest) -> ApiResponse:
-    """List definitions by ID. ``?component_id=N`` filters them; an empty value selects those without a component."""
+    """List the resource definitions, ordered by ID.
+
+    ``?component_id=N`` limits the list to one component. An empty ``component_id`` selects the definitions that do not
+    belong to any component.
+    """
     query = _SELECT_DEFINITIONS
     component_filter = request.args.get("component_id")
     if component_filter:
@@ -262,7 +269,7 @@ def _build_definition_row(definition: NestedDefinitionCreate) -> dict[str, str]:
 
 
 def _parse_component_id(text: str) -> int:
-    """Parse the ``component_id`` parameter. An ID that is out of range becomes one that matches no row."""
+    """Parse the ``component_id`` parameter. An out-of-range ID becomes ``UNUSED_ID``, which matches no row."""
     component_id = parse_id_or_name(text)
     if isinstance(component_id, str):
         raise http_error(400, f"the parameter 'component_id' must be a number, not {quote_name(text)}")

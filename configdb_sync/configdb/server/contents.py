@@ -1,11 +1,11 @@
-"""The stored form of documents. No I/O.
+"""The storage format of documents. This module performs no I/O.
 
-A document is stored as its *members*, the ``"key":value`` texts of its top-level keys. The large ones are the same on
-most nodes and in most versions, so they are stored once, as *blocks* that are addressed by their hash. The others are
-the lines of the version's ``body``, which has the hash of each block in its place.
+A document is split into *members*: one ``"key":value`` string for each top-level key. The ``body`` column of a document
+version contains one line per member. Large members are usually identical across nodes and versions, so they are stored
+only once, as shared *blocks*. For these members, the line contains only the hash of the block.
 
-The digest of each key's value is stored next to the body. This is enough to compute the ETag of merged data and the
-effect of an override without loading any document.
+The digest of each key's value is stored next to the body. The digests are enough to compute the ETag of merged data and
+the effect of an override without loading any document.
 """
 
 from __future__ import annotations
@@ -38,21 +38,28 @@ from configdb_sync.basics.common.jsonvalues import (
 from configdb_sync.configdb.server.errors import InvalidDataError, TooLargeError
 
 MAX_VALUES = 1_000_000
-"""The maximum number of JSON values in a body, including nested ones. A parsed value needs far more memory than its
-text. A document for 1,000 nodes has about a tenth of this."""
+"""The maximum number of JSON values in a request body, including nested values.
+
+The limit exists because a parsed value needs far more memory than its text. A document in a cloud of 1,000 nodes
+reaches about a tenth of the limit.
+"""
 
 MAX_KEYS = 20_000
-"""The maximum number of top-level keys in a document. Each of them needs its own digest."""
+"""The maximum number of top-level keys in a document. It is limited because a digest is stored for every key."""
 
 MIN_BLOCK_CHARS = 4096
-"""Smaller members stay in the body, where they compress better and need no row of their own."""
+"""The minimum size at which a top-level key and its value are stored as a shared block.
+
+Smaller values remain in the document body, where they compress better and do not need a separate row.
+"""
 
 _MAX_CACHED_BLOCK_CHARS = 4 << 20
-"""The blocks of a node in a cloud of 1,000 nodes have 2 MB."""
+"""The size of the block cache. In a cloud of 1,000 nodes, the blocks of one node take 2 MB."""
 
 _JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
-_COMPRESSION_LEVEL = 1  # takes 2 ms for 220 KB, and the output is within 10% of the best level's
+# Level 1 compresses 220 KB in 2 ms, and the output is at most 10% larger than at the highest level.
+_COMPRESSION_LEVEL = 1
 _COUNT_BYTES = 4
 _DIGEST_BYTES = 32
 
@@ -66,7 +73,7 @@ class Member:
 
     @property
     def is_block(self) -> bool:
-        """Whether the member is stored apart from its document."""
+        """Whether the member is large enough to be stored as a shared block, separately from its document."""
         return len(self.text) >= MIN_BLOCK_CHARS
 
     @cached_property
@@ -97,16 +104,19 @@ class DocumentContent:
 
 
 class ContentReader:
-    """Parses request bodies. Blocks that the previous document of a series had too are skipped. Thread-safe."""
+    """A thread-safe parser for request bodies that reuses its results across similar documents.
+
+    A top-level value is not parsed again if it also appeared in the previous document of the same series.
+    """
 
     def __init__(self) -> None:
         self._reader = BlockReader(_build_member)
         self._lock = threading.Lock()
 
     def read(self, series: Hashable, text: str) -> DocumentContent:
-        """Parse a document. Documents of the same ``series`` are expected to be similar.
+        """Parse a document. ``series`` identifies a group of similar documents, such as a data source's values.
 
-        Raises ``ValueError`` for invalid JSON, and otherwise the same errors as ``build_content``.
+        Raises ``ValueError`` for invalid JSON. The errors of ``build_content`` also apply.
         """
         if not is_object_text(text):
             return build_content(loads(text))
@@ -140,7 +150,8 @@ def _collect_members(members: Iterable[tuple[str, Member]]) -> DocumentContent:
 def serialize_value(value: Json) -> str:
     """Serialize a client's value as JSON.
 
-    Raises ``InvalidDataError`` if it contains NUL. PostgreSQL cannot store NUL, and both databases must behave alike.
+    Raises ``InvalidDataError`` if it contains NUL. PostgreSQL cannot store NUL, and the server must behave the same
+    with SQLite.
     """
     text = dumps(value)
     if "\\u0000" in text and _ESCAPED_NUL.search(text):
@@ -166,12 +177,12 @@ def _estimate_value_count(text: str) -> int:
 
 
 def compress_text(text: str) -> bytes:
-    """Return the value of a ``body`` column."""
+    """Compress a string for storage in a ``body`` column."""
     return zlib.compress(text.encode("ascii"), _COMPRESSION_LEVEL)
 
 
 def pack_content(content: DocumentContent) -> dict[str, Any]:
-    """Return the columns ``digest``, ``key_digests`` and ``body`` of a version. They do not include its blocks."""
+    """Return the ``digest``, ``key_digests`` and ``body`` columns of a version. Blocks are stored separately."""
     lines = (f"{member.text_hash if member.is_block else member.text}\n" for member in content.members.values())
     return {
         "digest": content.digest,
@@ -186,14 +197,15 @@ def unpack_body(body: bytes) -> list[str]:
 
 
 def find_block_hashes(lines: Iterable[str]) -> set[str]:
-    """Return those lines of a body that stand for a block. All others start with the quote of their key."""
+    """Return the body lines that are block hashes. All other lines start with a quoted JSON key."""
     return {line for line in lines if not line.startswith('"')}
 
 
 def unpack_content(lines: list[str], key_digests: bytes, block_bodies: Iterable[bytes]) -> DocumentContent:
-    """Reverse ``pack_content``, given the result of ``unpack_body`` and the version's blocks.
+    """Rebuild a document from the lines that ``unpack_body`` returns and from the version's blocks.
 
-    Raises ``DamagedValueError`` if a block is missing, or is not the one that was stored.
+    This is the inverse of ``pack_content``. Raises ``DamagedValueError`` if a block is missing or does not match its
+    hash.
     """
     digests = unpack_digests(key_digests)
     blocks = dict(map(_unpack_block, block_bodies))

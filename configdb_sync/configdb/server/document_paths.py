@@ -42,7 +42,7 @@ _DEFINITIONS = schema.resource_definitions
 
 @dataclass(frozen=True)
 class DocumentPath:
-    """A document as named in a URL. ``resource`` is the ID or name of its resource definition."""
+    """The parsed URL path of a document. ``resource`` is the ID or name of the resource definition."""
 
     levels: LevelPath
     resource: str | int
@@ -64,7 +64,7 @@ class DocumentLocation:
 
 
 def parse_id_or_name(text: str) -> int | str:
-    """Return an ID if the text is an ASCII integer, as tuning-box does, and otherwise the text itself."""
+    """Parse an ASCII integer as an ID, as tuning-box does. Any other string is a name, and is returned unchanged."""
     if text.isascii():
         with contextlib.suppress(ValueError):
             return int(text)
@@ -99,9 +99,10 @@ def parse_document_path(path: str) -> DocumentPath:
 
 @functools.cache
 def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[Any]:
-    """Return a query for an environment's levels and the requested definition, with one row per combination.
+    """Return a query that joins an environment's levels with the requested resource definition.
 
-    With ``locked_kind``, the query also locks the document's row and selects the columns of that kind.
+    The result has one row per level and definition. If ``locked_kind`` is ``values`` or ``overrides``, the query also
+    locks the document's row and selects the version columns for the values or the overrides.
     """
     is_requested = (
         _DEFINITIONS.c.name == bindparam("resource", type_=Text)
@@ -151,10 +152,11 @@ _SELECT_LEVELS = (
 
 
 def locate_document(connection: Connection, environment_id: int, path: DocumentPath) -> DocumentLocation:
-    """Resolve a document path.
+    """Look up the environment, levels and resource definition that a document path refers to.
 
-    Raises ``MissingObjectError`` for an unknown environment, level or definition, and ``DataConflictError`` if two of
-    the environment's components have a definition of that name.
+    Raises:
+        MissingObjectError: The environment, a level or the definition does not exist.
+        DataConflictError: Several of the environment's components contain a definition with the requested name.
     """
     location, _ = _resolve_path(connection, environment_id, path, locked_kind=None)
     return location
@@ -204,9 +206,10 @@ def check_levels(connection: Connection, environment_id: int, levels: LevelPath)
 
 
 def _check_level_rows(environment_id: int, rows: Sequence[Row[Any]], levels: LevelPath) -> None:
-    """Check ``levels`` against the rows of an outer join of the environment and its levels.
+    """Raise ``MissingObjectError`` if ``levels`` does not match the environment's hierarchy in ``rows``.
 
-    There are no rows if the environment does not exist. A level may be repeated, and is None if there are no levels.
+    ``rows`` is the result of an outer join of the environment and its levels, and is empty if the environment does not
+    exist. A level may appear in several rows. The ``level`` column is None if the environment has no levels.
     """
     if not rows:
         raise build_not_found_error("environment", environment_id)

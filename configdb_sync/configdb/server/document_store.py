@@ -33,8 +33,10 @@ from configdb_sync.infrastructure.store.database import get_dialect_insert
 from configdb_sync.infrastructure.web.requests import Preconditions
 
 _PRUNE_INTERVAL = 8
-"""Old versions are deleted on every eighth write, because pruning costs a third as much as the write itself. The
-history hides versions that are waiting to be pruned."""
+"""The number of writes between deletions of a document's old versions.
+
+Pruning on every write would make writes a third slower. The history hides versions that are waiting to be pruned.
+"""
 
 _DIGEST_BATCH_SIZE = 500
 
@@ -51,7 +53,7 @@ _SELECT_CONTENT = sa.select(_VERSIONS.c.key_digests, _VERSIONS.c.body).where(
 
 @dataclass(frozen=True)
 class StoredDocument:
-    """One version of stored values or overrides. Version 0 means never written, and has no ID."""
+    """One version of stored values or overrides. A document that was never written has version 0 and no ID."""
 
     version: int = 0
     digest: str = EMPTY_DIGEST
@@ -145,7 +147,7 @@ def list_nonempty_documents(chain: Iterable[DocumentPair]) -> list[StoredDocumen
 
 
 def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[int | None, Mapping[str, str]]) -> str:
-    """Return the digest of the merged documents. ``key_digests`` is only needed if there is more than one."""
+    """Return the digest of the merged documents. ``key_digests`` is only needed for two or more documents."""
     if len(documents) <= 1:
         return documents[0].digest if documents else EMPTY_DIGEST
     merged_digests = level_merge.merge_levels((key_digests[document.version_id], {}) for document in documents)
@@ -186,9 +188,10 @@ def write_document(
 ) -> StoredDocument:
     """Lock a document, replace it with ``transform(current)``, and return its new version and digest.
 
-    A document that was never written counts as empty. Writing an equal document changes nothing and adds no version.
+    A document that was never written is treated as empty. If the new content equals the stored content, no version is
+    added.
 
-    Raises ``StaleETagError`` if a precondition fails, and the errors of ``locate_document``.
+    Raises ``StaleETagError`` if a precondition fails. The errors of ``locate_document`` also apply.
     """
     kind = path.kind
     location, row = lock_document(connection, environment_id, path)
@@ -197,7 +200,9 @@ def write_document(
         location, row = lock_document(connection, environment_id, path)
     current = StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
-        raise StaleETagError(f"the stored {kind} do not match the precondition", etag=current.digest)
+        raise StaleETagError(
+            f"the stored {kind} do not match the precondition header of the request", etag=current.digest
+        )
     content = transform(current)
     if current.version > 0 and content.digest == current.digest:
         return current
@@ -238,7 +243,7 @@ def _build_write_statements(dialect: str, kind: str) -> Sequence[Any]:
     )
     if dialect == "sqlite":
         return insert_version, update_document.values({f"{kind}_version_id": sa.bindparam("version_id")})
-    # One round trip to PostgreSQL instead of two.
+    # Combine the statements to save a round trip to PostgreSQL.
     new_version_id = sa.select(insert_version.cte("new_version").c.id).scalar_subquery()
     return (update_document.values({f"{kind}_version_id": new_version_id}),)
 
@@ -249,7 +254,7 @@ def _build_document_insert(dialect: str) -> Any:
 
 
 def _insert_document_row(connection: Connection, location: DocumentLocation) -> None:
-    """Insert a row with empty values and overrides, unless a concurrent writer already has."""
+    """Insert a row with empty values and overrides. Do nothing if a concurrent writer has inserted the row."""
     level, value = location.last_level
     connection.execute(
         _build_document_insert(connection.dialect.name),
@@ -265,7 +270,7 @@ def _insert_document_row(connection: Connection, location: DocumentLocation) -> 
 
 
 def is_bookkeeping_document(connection: Connection, location: DocumentLocation) -> bool:
-    """Return whether a document belongs to the data source in which configdb-sync keeps its own bookkeeping."""
+    """Return whether a document belongs to the reserved data source that holds configdb-sync's internal data."""
     definitions = schema.resource_definitions
     name: str | None = connection.scalar(
         sa.select(definitions.c.name).where(definitions.c.id == location.definition_id)
@@ -274,7 +279,7 @@ def is_bookkeeping_document(connection: Connection, location: DocumentLocation) 
 
 
 def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:
-    """Delete the versions up to and including ``last_version``, and the blocks that only they used."""
+    """Delete the versions up to and including ``last_version``, and any blocks that become unused."""
     conditions = (_VERSIONS.c.document_id == document_id, _VERSIONS.c.kind == kind, _VERSIONS.c.number <= last_version)
     release_blocks(connection, sa.select(_VERSIONS.c.id).where(*conditions))
     connection.execute(sa.delete(_VERSIONS).where(*conditions))

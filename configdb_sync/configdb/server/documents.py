@@ -133,7 +133,8 @@ def _update_document(
 ) -> ApiResponse:
     """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version.
 
-    ``transform`` gets a function that reads the stored content. A plain PUT of values is faster without calling it.
+    ``transform`` receives a function that loads the stored content. The content is loaded on demand because a plain PUT
+    of values does not need it.
     """
     preconditions, authorship = request.read_preconditions(), request.read_authorship()
 
@@ -181,7 +182,7 @@ def _render_effective_values(
     contents = [(read_content(connection, pair.values), read_content(connection, pair.overrides)) for pair in chain]
     if show_lookup:
         return _render_lookup(request, location, contents)
-    # Merging replaces whole members, so none has to be parsed.
+    # Merging replaces whole top-level keys, so their values do not have to be parsed.
     members = level_merge.merge_levels((values.members, overrides.members) for values, overrides in contents)
     content = DocumentContent(members)
     return _render_content(request, content, content.digest)
@@ -190,7 +191,10 @@ def _render_effective_values(
 def _render_lookup(
     request: ConfigDBRequest, location: DocumentLocation, contents: list[tuple[DocumentContent, DocumentContent]]
 ) -> ApiResponse:
-    """Return each effective value as ``[value, level path]``, given the values and overrides from the root down."""
+    """Return each effective value together with its origin, as ``[value, level path]``.
+
+    ``contents`` contains the values and overrides of each level, starting at the root.
+    """
     origins = level_merge.merge_with_origins(
         (format_level_path(location.levels[:depth]), values.to_json(), overrides.to_json())
         for depth, (values, overrides) in enumerate(contents)

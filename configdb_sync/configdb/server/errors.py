@@ -1,4 +1,4 @@
-"""The reasons why the server rejects a request. ``app.STATUS_CODES`` maps them to HTTP."""
+"""The errors with which the server rejects a request. ``app.STATUS_CODES`` maps them to HTTP status codes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class DataConflictError(RequestError):
 
 
 class KeyPathError(DataConflictError):
-    """A key path does not fit the document. The message names the path, but never a value."""
+    """A key path does not match the document's structure. The message includes the path, but never a value."""
 
 
 class InvalidDataError(RequestError):
@@ -44,7 +44,7 @@ class StaleETagError(RequestError):
 
 
 def quote_name(name: object, limit: int = 200) -> str:
-    """Quote a name or ID for an error message, leaving room for the longest valid name."""
+    """Quote a name or ID for an error message. The default ``limit`` never truncates a valid name."""
     return quote_value(name, limit)
 
 

@@ -28,7 +28,9 @@ def set_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
     document = copy.deepcopy(document)
     for path in paths:
         if len(path) < 2:
-            raise KeyPathError(f"each path of a 'set' operation needs a key and a value, but one has {len(path)} items")
+            raise KeyPathError(
+                f"each path of a 'set' operation needs a key and a value, but a path has {len(path)} items"
+            )
         *keys, value = path
         parent = _get_nested(document, keys[:-1], keys)
         try:

@@ -12,9 +12,9 @@ an environment's levels or components, or deletes it    shared     exclusive
 components or definitions, or creates an environment    exclusive
 ======================================================  =========  ===========
 
-A document is therefore written entirely before or entirely after a structural change. SQLite needs no locks, because it
-allows only one writer at a time. All writes go through the functions in this module, and their callbacks must be safe
-to retry from the start.
+A document is therefore written entirely before or entirely after a structural change. SQLite does not need these locks,
+because it allows only one writer at a time. All writes go through the functions in this module, and their callbacks
+must be safe to retry from the start.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
 
 def run_document_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
     """Run ``callback`` in a transaction that changes documents, while the environment's structure is locked."""
-    # Retry because a concurrent sweep may delete a block that the new version refers to.
+    # Retry because a concurrent cleanup of unused blocks may delete a block that the new version refers to.
     return database.write(
         callback, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment_id)})
     )

@@ -85,9 +85,9 @@ class ConfigDBRequest:
     content_reader: ContentReader
     render_metrics: Callable[[], bytes] | None
     visible_environments: Collection[int] | None = None
-    """The IDs of the environments that a list may cover, or None for all of them."""
+    """The IDs of the environments that the caller may see in list responses, or None if there is no restriction."""
     snapshot: Connection | None = None
-    """The connection that ``query`` uses, if the caller of the handler has already opened one."""
+    """An open connection for ``query`` to reuse. If None, each query opens a new database snapshot."""
 
     @property
     def environ(self) -> Environ:
@@ -101,7 +101,11 @@ class ConfigDBRequest:
 
     @property
     def is_own_client(self) -> bool:
-        """Whether the client resolves names, renders overrides and records its changes itself, as a sync does."""
+        """Whether the request comes from configdb-sync rather than from a third-party client.
+
+        configdb-sync resolves data source names, renders overrides and records its changes itself, so the server skips
+        these steps.
+        """
         return self.http.headers.get(RENDERED_HEADER) == "include"
 
     def read_json(self) -> Json:
@@ -110,7 +114,7 @@ class ConfigDBRequest:
 
     def read_document(self, path: DocumentPath) -> DocumentContent:
         """Parse the body as the document at ``path``."""
-        # A node's values resemble the other nodes' values, and have little in common with its own overrides.
+        # A node's values resemble the values of other nodes but not the overrides, so each kind is cached separately.
         series = path.resource, path.kind
         return self._parse_body(lambda text: self.content_reader.read(series, text))
 
@@ -148,7 +152,10 @@ class ConfigDBRequest:
 
     @contextlib.contextmanager
     def prefer_not_found(self, check_exists: Callable[[Connection], object]) -> Iterator[None]:
-        """If the block rejects the body, call ``check_exists`` so that a 404 takes precedence, as in tuning-box."""
+        """Report a missing object (404) in preference to an invalid request body, as tuning-box does.
+
+        If the ``with`` block raises a request error, ``check_exists`` is called first and may raise its own error.
+        """
         try:
             yield
         except (HTTPError, RequestError):
@@ -216,7 +223,7 @@ def not_modified_response(etag: str) -> ApiResponse:
 
 
 def conditional_json_response(value: object, preconditions: Preconditions) -> ApiResponse:
-    """Return ``value`` as JSON with an ETag computed from the text, or a 304 if the client has it already."""
+    """Return ``value`` as a JSON response with an ETag, or a 304 if the client's cached copy is current."""
     body = encode_json_body(value)
     etag = hashlib.sha256(body.rstrip()).hexdigest()
     if not preconditions.passes_if_none_match(etag):

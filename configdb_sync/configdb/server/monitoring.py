@@ -1,4 +1,4 @@
-"""The root, the health check and the metrics endpoint (U29)."""
+"""Handlers for the API root, the health check and the metrics endpoint (U29)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, Api
 
 
 def show_root(_request: ConfigDBRequest) -> ApiResponse:
-    """Say what this API is and where it is described. This needs no token, so it reads no data (F11)."""
+    """Return a short description of the API and links to its documentation (F11).
+
+    This endpoint does not require a token, so it does not read any stored data.
+    """
     names = ("environments", "components", "resource_definitions", "healthz")
     return json_response(
         {

@@ -58,7 +58,7 @@ def _fetch_overrides(connection: Connection, environment_id: int) -> list[Overri
 
 def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequence[Any]:
     """Return the documents of the environment that have ever had overrides."""
-    # configdb-sync keeps its own bookkeeping in the overrides of this data source, so they are not listed.
+    # Omit the bookkeeping data source, whose overrides contain configdb-sync's internal data.
     bookkeeping_component = select(schema.components.c.id).where(
         schema.components.c.name == format_bookkeeping_component_name(environment_id)
     )

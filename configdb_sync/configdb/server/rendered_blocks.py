@@ -1,8 +1,10 @@
-"""Keep the blocks that configdb-sync renders into a node's overrides out of the reach of other clients (U32).
+"""Hide the blocks that configdb-sync renders into a node's overrides from third-party clients (U32).
 
-Such a client sees and replaces only the raw overrides. So its PUT can neither drop a rule's value, nor write back a
-copy that has become outdated since its GET. The node's ledger (``core/overrides/ledger.py``) says which blocks are
-rendered.
+A third-party client reads and replaces only the raw overrides. Its PUT request therefore cannot remove a value that
+comes from a rule, or overwrite that value with an outdated copy from an earlier GET request.
+
+The rendered blocks are listed in the node's *ledger*, an internal document that is described in
+``core/overrides/ledger.py``.
 """
 
 from __future__ import annotations
@@ -25,18 +27,21 @@ from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.infrastructure.web.requests import Preconditions
 
 _LedgerEntries = list[tuple[str, str, Annotated[str, msgspec.Meta(min_length=1)]]]
-"""The data source, the top-level key and the start of the value's digest."""
+"""A list of rendered blocks, each as ``(data source, top-level key, prefix of the value's digest)``."""
 
 
 def hides_rendered_blocks(request: ConfigDBRequest, path: DocumentPath) -> bool:
-    """Return whether a document may have rendered blocks, and the client has not asked for them."""
+    """Return whether blocks that were rendered from rules must be hidden from the client.
+
+    They are hidden when a third-party client accesses overrides below the environment level.
+    """
     return path.kind == "overrides" and bool(path.levels) and not request.is_own_client
 
 
 def split_content(
     request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, content: DocumentContent
 ) -> tuple[DocumentContent, DocumentContent]:
-    """Return the part of a stored document that the client sees and may change, and the part that it does not."""
+    """Split a stored document into the keys that the client may access and the hidden, rendered blocks."""
     if not content.members or not hides_rendered_blocks(request, path):
         return content, DocumentContent()
     data_source, stored_ledger = _locate_ledger(connection, environment_id, path)
@@ -54,7 +59,11 @@ def split_content(
 def release_blocks(
     request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, keys: Collection[str]
 ) -> None:
-    """Remove keys that a client writes from the ledger, so that they become raw overrides even with the same values."""
+    """Turn the rendered blocks that a client overwrites into raw overrides.
+
+    The keys are removed from the node's list of rendered blocks (the ledger), so they become raw overrides even if
+    their values do not change.
+    """
     data_source, _ = _locate_ledger(connection, environment_id, path)
 
     def remove_entries(stored_ledger: StoredDocument) -> DocumentContent:
@@ -77,7 +86,7 @@ def release_blocks(
 
 
 def _parse_block_lists(ledger: Document) -> dict[str, _LedgerEntries]:
-    """Return the fields of a ledger that list rendered blocks. As in a sync, a damaged field counts as lost."""
+    """Return the lists of rendered blocks in a node's ledger. Damaged lists are ignored, as they are in a sync."""
     block_lists = {}
     for name in ("rendered", "pending"):
         with suppress(msgspec.ValidationError):
@@ -90,18 +99,22 @@ def _get_ledger_path(path: DocumentPath) -> DocumentPath:
 
 
 def check_revertible(request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath) -> None:
-    """Raise ``DataConflictError`` if old versions may have rendered blocks, which would return as raw overrides."""
+    """Raise ``DataConflictError`` if it is unsafe to revert a document to an older version.
+
+    Older versions of a node's overrides may contain blocks that were rendered from rules. A revert would restore these
+    blocks as raw overrides.
+    """
     if hides_rendered_blocks(request, path):
         data_source, ledger = _locate_ledger(connection, environment_id, path)
         if ledger.version and data_source != BOOKKEEPING_DATA_SOURCE:
             raise DataConflictError(
-                "earlier versions of this node's overrides may hold the values of earlier rules, so they cannot be"
+                "earlier versions of this node's overrides may contain values from earlier rules, so they cannot be"
                 " restored; PUT the keys that you need instead"
             )
 
 
 def _locate_ledger(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[str, StoredDocument]:
-    """Return the name of a document's data source, and the ledger at its level."""
+    """Return a document's data source name, and the ledger (the list of rendered blocks) at the same level."""
     definitions = schema.resource_definitions
     definition_id = locate_document(connection, environment_id, path).definition_id
     data_source = connection.execute(select(definitions.c.name).where(definitions.c.id == definition_id)).scalar_one()

@@ -15,7 +15,11 @@ from configdb_sync.infrastructure.web.responses import ApiResponse, json_respons
 
 
 def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
-    """Return the environment's revision. With ``since`` and ``run``, also count that run's later writes."""
+    """Return the environment's write counters.
+
+    If the ``since`` and ``run`` query parameters are given, the response also counts the writes that the run made after
+    the write with the ID ``since``.
+    """
     since, run_id = request.args.get("since"), request.args.get("run")
     if since is not None and not re.fullmatch("[0-9]{1,18}", since):
         raise http_error(400, f"'since' must be the 'last_write' of an earlier response, not {since[:40]!r}")

@@ -1,4 +1,4 @@
-"""The route table of the ConfigDB API, compatible with tuning-box. Each route names its policy rule (T16)."""
+"""The route table of the ConfigDB API, compatible with tuning-box. Each route specifies its policy rule (T16)."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ class ConfigDBRoute:
     pattern: str
     handler: Handler
     rule: ConfigDBRule | None
-    """None opens the route to everyone."""
+    """The policy rule that protects the route, or None if the route is public."""
     query_rules: Mapping[str, ConfigDBRule] = field(default_factory=dict, hash=False)
-    """The first of these query parameters that a request has selects its rule, instead of ``rule``."""
+    """Policy rules that replace ``rule`` when a query parameter is present. The first matching entry is used."""
     is_filtered: bool = False
     """Whether the handler limits its response to ``ConfigDBRequest.visible_environments``."""
 
@@ -111,7 +111,7 @@ ROUTES = (
 )
 
 OPEN_PATHS = frozenset(route.pattern for route in ROUTES if route.rule is None)
-"""The URLs that need no token."""
+"""The URL paths that do not require a token."""
 
 _SEGMENT = r"[^/\n]+"
 _LEVEL_PAIR = rf"(?!resources/){_SEGMENT}/{_SEGMENT}"
@@ -169,7 +169,7 @@ _URL_MAP = Map(
 
 
 def remove_prefix(path: str) -> str:
-    """Return a path without the prefix that ConfigDB has inside Nailgun. Every route is served with and without it."""
+    """Remove the URL prefix under which Nailgun mounts ConfigDB. Every route works with and without the prefix."""
     if path in {"", NAILGUN_CONFIGDB_PATH}:
         return "/"
     return path.removeprefix(NAILGUN_CONFIGDB_PATH) if path.startswith(f"{NAILGUN_CONFIGDB_PATH}/") else path

@@ -1,11 +1,13 @@
-"""The tables of the embedded ConfigDB. They are created by migrations, and a test checks that the two match.
+"""The tables of the embedded ConfigDB.
+
+Migrations create the tables, and a test checks that the result matches these definitions.
 
 One row of ``documents`` holds the values and the overrides of a data source at one level. The root level uses empty
 strings rather than NULL for the level and its value, so that the unique constraint applies to it.
 
-The content is in ``versions``, except for its large members, which all documents share (see ``contents``). The address
-of such a block is the SHA-256 of its text. With encryption (U30), it is an HMAC that does not change when the key is
-rotated.
+Document contents are stored in ``versions``. Large top-level values are stored in ``blocks`` instead, where documents
+share them (see the ``contents`` module). A block's address is the SHA-256 of its text. With encryption (U30), the
+address is an HMAC that does not change when the encryption key is rotated.
 """
 
 from __future__ import annotations
@@ -102,7 +104,8 @@ versions = sa.Table(
     sa.UniqueConstraint("document_id", "kind", "number"),
 )
 
-# The IDs of the current versions have no foreign key, which would form a cycle. Those versions are never pruned.
+# The *_version_id columns have no foreign key, because it would form a cycle with `versions`. The IDs remain valid
+# because the current versions are never pruned.
 documents = sa.Table(
     "documents",
     metadata,
@@ -139,7 +142,8 @@ SCHEMA = TableSet(
     migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
     version_table="configdb_schema",
-    # In the order in which requests lock them, because a conversion locks them all and would otherwise deadlock.
+    # Keep these tables in the order in which requests lock them. Encrypting or decrypting the database locks all of
+    # them, and would deadlock with a different order.
     encrypted_tables=(
         EncryptedTable(resource_definitions),
         EncryptedTable(documents),

@@ -1,7 +1,7 @@
-"""Give other tools' requests in a synced environment the meaning that they have in the commands (U32).
+"""Make third-party requests to a synced environment behave like the configdb-sync commands (U32).
 
-The server knows neither nodes nor rules, so it leaves both to ``SyncHooks``. Any other environment behaves as it does
-in tuning-box.
+The server has no knowledge of nodes or rules, so it delegates node lookup and override rendering to ``SyncHooks``. An
+environment that has never been synced behaves as it does in tuning-box.
 """
 
 from __future__ import annotations
@@ -39,28 +39,35 @@ _SELECT_SYNCED_LEVELS = sa.union_all(
         for depth in range(2)
     )
 )
-"""Selects those of two levels that have bookkeeping. A sync leaves it at the root and at each node's level."""
+"""A query that shows which of two levels have been synced.
+
+It looks for the internal bookkeeping documents that a sync writes at the root level and at each node's level.
+"""
 
 
 class SyncHooks(Protocol):
-    """What the server needs from the layers above it. Both methods raise ``RequestError`` to refuse a request."""
+    """The node and rule operations that higher layers provide to the server.
+
+    Both methods raise ``RequestError`` to reject a request.
+    """
 
     def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
-        """Return the levels that hold the documents of the node that ``levels`` names."""
+        """Identify the node that ``levels`` refers to, and return the levels where its documents are stored."""
 
     def track_write(
         self, location: DocumentLocation, kind: Kind, authorship: Authorship
     ) -> AbstractContextManager[list[str]]:
-        """Return a context in which to write a document. Leaving it records the change, and renders it.
+        """Return a context manager to wrap around a document write.
 
-        By then, the context's list has the warnings for the client.
+        On exit, the context manager records the change in the history and renders the affected overrides. It yields a
+        list, which contains the warnings for the client after the exit.
         """
 
 
 def call_handler(
     hooks: SyncHooks, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
 ) -> Response:
-    """Call a route's handler with its ``arguments``, and the hooks that the request needs."""
+    """Call a route's handler with ``arguments``, running the sync hooks if the request requires them."""
     path = arguments.get("path")
     levels = arguments.get("levels", ()) if path is None else path.levels
     is_write = route.rule is ConfigDBRule.CHANGE_DOCUMENT
@@ -75,8 +82,9 @@ def call_handler(
             return None
         return route.handler(replace(request, snapshot=connection), **arguments)
 
-    # Most reads need no hook, and a second connection would cost more than the query. A hook takes connections of its
-    # own, so it must run after this one has gone back to the pool.
+    # Most reads do not need a hook, so the check and the handler share a connection: acquiring a second connection
+    # would cost more than the query. Hooks acquire their own connections, so they must run only after this connection
+    # has been returned to the pool.
     if request.http.method == "GET" and (response := request.query(read_unless_renamed)) is not None:
         return response
     synced_levels = request.database.read(lambda connection: _find_synced_levels(connection, environment_id, level))
@@ -99,7 +107,7 @@ def call_handler(
 
 
 def _find_synced_levels(connection: sa.Connection, environment_id: int, level: tuple[str, str]) -> set[tuple[str, str]]:
-    """Return those of ``ROOT`` and ``level`` that a sync has written to."""
+    """Return the subset of ``{ROOT, level}`` that a sync has written to."""
     if not is_valid_id(environment_id):
         return set()
     parameters = build_chain_parameters(environment_id, [ROOT, level])
