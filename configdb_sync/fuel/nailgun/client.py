@@ -1,7 +1,10 @@
-"""The Nailgun API client (U4, U12, U14, U21, U29, U34). It writes only links, notifications and task runs.
+"""The Nailgun API client (U4, U12, U14, U21, U29, U34).
 
-Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, ``AccessError`` if Nailgun rejects the
-token, or an error from the token source.
+The client mostly reads. It writes to Nailgun only to manage dashboard links, notifications and task runs. A transaction
+is Nailgun's term for a job, such as a deployment.
+
+Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, an error from the token source, or
+``AccessError`` if Nailgun rejects the token.
 """
 
 from __future__ import annotations
@@ -53,27 +56,34 @@ T = TypeVar("T")
 NAILGUN = urls.Peer(
     "Nailgun",
     example_url="https://<master>:8443 or http://<master>:8000",
-    login_hint="set the credentials in the OS_* variables",
+    credentials_hint="set the credentials in the OS_* variables",
     ca_option="--nailgun-ca FILE",
 )
 
 NODES_PER_REQUEST = 20
-"""For ``get_deployment_data``. The overhead per request dominates, but among 200 nodes, 20 nodes take 10 MB."""
+"""The number of nodes to pass to one ``get_deployment_data`` call.
+
+Larger batches are faster, because most of the cost is per request. However, in a 200-node environment, the response for
+20 nodes is already 10 MB.
+"""
 
 _LOG = logging.getLogger(__name__)
 _VERSION_PATH = "/api/version"
 _LOGIN_HINT = (
-    "set the credentials of a Fuel Keystone user: the user name and password in the plugin's settings, 'login' in the"
-    " settings file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
+    "set the credentials of a Fuel Keystone user in one of these places: the plugin's settings, 'login' in the"
+    " settings file, or the variables OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
 )
 _ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
 _CLIENT_ERROR_STATUSES = frozenset(range(400, 500)) - {401}
 _UPLOAD_TASKS = ("upload_configuration", "upload_node_configuration")
-"""The task that writes a node's deployment data to it, in Fuel 9 and in later releases."""
+"""The names of the task that uploads deployment data to a node. The task was renamed after Fuel 9."""
 _HISTORY_BATCH_SIZE = 50
-"""Nodes per request. Each has some 200 rows that repeat the task's definition, and a response is limited to 64 MiB."""
+"""The number of nodes per deployment history request.
+
+A response is limited to 64 MiB. Each node adds about 200 rows, and every row includes a full task definition.
+"""
 _MAX_TASK_FILTER_LENGTH = 3000
-"""In characters. The master's web server rejects a request line above 8 KiB."""
+"""The maximum length of the task filter in a URL. The master's web server rejects request lines over 8 KiB."""
 
 
 def normalize_url(url: str) -> str:
@@ -94,9 +104,13 @@ def resolve_redirect(base_url: str, path: str, location: str) -> str | None:
 class NailgunClient:
     """A thread-safe client for one Nailgun server.
 
-    ``connect`` creates the transport for a base URL. ``login`` returns the token source for a base URL, or None if no
-    credentials are configured; it is called only if Nailgun requires authentication. Nothing secret is sent until any
-    redirect has been resolved (U12).
+    The client resolves any redirect before it sends credentials or a token.
+
+    Args:
+        url: Nailgun's base URL.
+        connect: A function that creates the transport for a base URL.
+        login: A function that returns the token source for a base URL, or None if no credentials are configured. It is
+            called only if Nailgun requires authentication.
     """
 
     def __init__(
@@ -116,7 +130,7 @@ class NailgunClient:
         self._session: ApiSession | None = None
         self._version: NailgunVersion | None = None
         self._custom_data_by_env: dict[int, DeploymentData] = {}
-        # A transaction that has ended never changes, and `deploy` asks again before each batch.
+        # Cache the data of finished transactions. They never change, and `deploy` needs them before each batch.
         self._uploaded_ids_by_transaction: dict[int, set[str]] = {}
         self._common_data_by_transaction: dict[int, Mapping[str, str]] = {}
 
@@ -169,7 +183,11 @@ class NailgunClient:
         return self._get_required("/api/clusters", model.parse_cluster_ids)
 
     def is_cluster_deleted(self, env: int) -> bool:
-        """Return whether Nailgun itself says that it has no such environment. A proxy's 404 is an error (R8)."""
+        """Return whether Nailgun confirms that the environment does not exist (R8).
+
+        Raises ``NailgunResponseError`` for a 404 response that lacks Nailgun's error message, such as a 404 from a
+        proxy.
+        """
         path = f"/api/clusters/{env}"
         response = self._send(self._get_session(), ApiCall("GET", path, idempotent=True, accept=frozenset({404})))
         if response.status == 404 and json_bodies.extract_error_message(response) != "Cluster not found":
@@ -180,7 +198,7 @@ class NailgunClient:
         """Return an environment's nodes, sorted by ID. Raises ``EnvironmentMismatchError`` if it does not exist."""
         nodes = self._get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
         if nodes is None:
-            # A 404 must not count as "no nodes", which would allow forgetting all of them (R8).
+            # Do not treat a 404 as an empty list, because the caller could then delete the data of every node.
             raise NailgunResponseError(f"GET {self._url}/api/nodes returned HTTP 404", hint=_ADDRESS_HINT)
         if not nodes:
             # Nailgun also returns an empty list for an unknown environment.
@@ -188,14 +206,17 @@ class NailgunClient:
         return nodes
 
     def get_role_tags(self, env: int) -> Mapping[str, tuple[str, ...]]:
-        """Return the tags of an environment's roles, by role. Fuel 9.0 has no tags."""
+        """Return a mapping from each role in an environment to its tags. Fuel 9.0 does not have tags."""
         return self._get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
 
     def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
-        """Raise ``NailgunResponseError`` unless a second, independent list shows no other nodes in an environment.
+        """Verify with a second, independent request that ``node_ids`` includes all of an environment's nodes.
 
-        Call this before deleting the data of the others: an empty or outdated list, or a proxy's 404, looks just like
-        nodes that are gone (R8).
+        Call this method before deleting the data of nodes that appear to have been removed (R8). Nodes can also appear
+        to be removed because of an empty or outdated response, or a 404 from a proxy.
+
+        Raises:
+            NailgunResponseError: The second request returned additional nodes, or a 404.
         """
         listed_ids = self._get("/api/nodes", lambda body: model.parse_node_ids(body, env))
         if listed_ids is None:
@@ -215,20 +236,21 @@ class NailgunClient:
         return settings
 
     def get_secret_fields(self, env: int) -> frozenset[tuple[str, ...]]:
-        """Return the keys of an environment's settings that the Fuel UI treats as secret, including plugins'.
-
-        Requirements: YAML-20.
-        """
+        """Return the keys of the environment and plugin settings that the Fuel UI treats as secret (YAML-20)."""
         return self._get_cluster_resource(env, "attributes", model.parse_cluster_secret_fields)
 
     def get_node_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
-        """Like ``get_secret_fields``, for the attributes that plugins add to a node. Empty if the node is gone."""
+        """Return the keys of the secret attributes that plugins add to a node.
+
+        The result is empty if the node no longer exists.
+        """
         return self._get(f"/api/nodes/{node_id}/attributes", model.parse_node_secret_fields) or frozenset()
 
     def get_interface_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
-        """Like ``get_node_secret_fields``, for the attributes that plugins add to NICs and bonds."""
+        """Return the keys of the secret attributes that plugins add to a node's NICs and bonds."""
         nic_fields = self._get(f"/api/nodes/{node_id}/interfaces", model.parse_interface_secret_fields)
-        # This node may have no bond, although others do. Fuel 9.0 responds with 404.
+        # Also read the bond defaults, because other nodes may have bonds even if this node does not. Fuel 9.0 responds
+        # to this request with 404.
         bond_fields = self._get(f"/api/nodes/{node_id}/bonds/attributes/defaults", model.parse_bond_secret_fields)
         return frozenset().union(nic_fields or (), bond_fields or ())
 
@@ -263,7 +285,11 @@ class NailgunClient:
         return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
 
     def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
-        """Return what was saved in Fuel but not deployed, and what Fuel might skip after ``run_tasks``."""
+        """Return the changes that were saved in Fuel but have not been deployed.
+
+        The result also covers changes to the shared deployment data, which Fuel might skip in later deployments once
+        ``run_tasks`` has run on some of the nodes.
+        """
         nodes = self.list_nodes(env)
         ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
         if self.get_version().clears_changes:
@@ -278,7 +304,7 @@ class NailgunClient:
         return tuple(dict.fromkeys(changes or self._find_common_data_changes(env, ready_ids)))
 
     def _has_undeployed_attributes(self, env: int, node_ids: set[str]) -> bool:
-        """Compare the environment's settings with those that Nailgun last sent to each of these nodes."""
+        """Return whether the environment's settings have changed since they were last sent to any of the nodes."""
         current = self._get_cluster_resource(env, "attributes", model.digest_attribute_values)
         return any(
             self._get_required(f"/api/transactions/{transaction.id}/settings", model.digest_attribute_values) != current
@@ -286,18 +312,23 @@ class NailgunClient:
         )
 
     def _has_undeployed_networks(self, env: int) -> bool:
-        """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""
+        """Return whether the network settings have changed since the last deployment.
+
+        Nailgun does not record network changes in the environment's ``changes`` field.
+        """
         deployed = self._get(f"/api/clusters/{env}/network_configuration/deployed", model.parse_network_settings)
         return deployed is not None and deployed != self._get_cluster_resource(
             env, "network_configuration/neutron", model.parse_network_settings
         )
 
     def _find_common_data_changes(self, env: int, node_ids: set[str]) -> Iterator[UndeployedChange]:
-        """Compare the data that all nodes share with what Nailgun last sent to each of them.
+        """Yield the changes to the shared deployment data that have not been sent to all of the given nodes.
 
-        Nailgun remembers this data once per task, so after a task has run on one node, it looks unchanged on all.
-        A node's own data needs no comparison: it is remembered per node, and every run of ``deploy`` uploads it.
-        That is all there is in Fuel 9.0.
+        Nailgun records the shared data per task, not per node. Once a task has run on one node, Nailgun therefore
+        considers the data unchanged on every node.
+
+        Node-specific data does not need to be compared, because Nailgun records it per node and every rollout uploads
+        it. Fuel 9.0 has only node-specific data.
         """
         if not node_ids or self.get_version().release == "9.0":
             return
@@ -330,7 +361,10 @@ class NailgunClient:
                     node_ids = node_ids - uploaded_ids
 
     def list_transactions(self, env: int) -> tuple[Transaction, ...]:
-        """Return an environment's transactions of all kinds, oldest first. Resetting it deletes its deployments."""
+        """Return all of an environment's transactions, oldest first.
+
+        Nailgun deletes the deployment transactions when the environment is reset.
+        """
         return tuple(self._end_if_deleted(transaction) for transaction in self._list_transactions("transactions", env))
 
     def list_running_transactions(self, env: int) -> tuple[Transaction, ...]:
@@ -338,7 +372,10 @@ class NailgunClient:
         return tuple(transaction for transaction in self._list_transactions("tasks", env) if transaction.is_running)
 
     def _list_transactions(self, resource: str, env: int) -> tuple[Transaction, ...]:
-        """List ``transactions``, or ``tasks``, which leaves out those that were superseded or deleted."""
+        """Return the transactions from the ``transactions`` or ``tasks`` API resource.
+
+        The ``tasks`` resource omits transactions that were superseded or deleted.
+        """
         path = f"/api/{resource}?cluster_id={env}"
         return self._get_required(path, lambda body: transactions.parse_transactions(body, env))
 
@@ -348,20 +385,24 @@ class NailgunClient:
         return transaction and self._end_if_deleted(transaction)
 
     def delete_transaction(self, transaction_id: int) -> None:
-        """Erase a transaction that has ended, with its children and their history. Does nothing if it does not exist.
+        """Delete a finished transaction, including its child transactions and their history.
 
-        Nailgun then compares each task's data with that of its run before. ``DELETE /tasks/ID`` would only hide it.
+        Afterward, Nailgun detects changes by comparing against each task's previous run. ``DELETE /tasks/ID`` is not
+        used because it only hides the transaction. This method does nothing if the transaction does not exist.
         """
         path = f"/api/transactions/{transaction_id}"
         self._send(self._get_session(), ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
 
     def _end_if_deleted(self, transaction: Transaction) -> Transaction:
-        """Report a transaction as failed if an operator deleted it while it ran. Nailgun leaves it running forever."""
+        """Return the transaction, marked as failed if an operator deleted it while it was running.
+
+        Nailgun reports such a transaction as running forever.
+        """
         if not transaction.is_running:
             return transaction
         if self._get(f"/api/tasks/{transaction.id}", transactions.parse_transaction) is not None:
             return transaction
-        # It is also hidden if it has just ended and the next one has started.
+        # /api/tasks also hides a transaction that has just finished if the next one has started, so check again.
         latest = self._get(f"/api/transactions/{transaction.id}", transactions.parse_transaction) or transaction
         if not latest.is_running:
             return latest
@@ -375,13 +416,14 @@ class NailgunClient:
         *,
         include_summary: bool = False,
     ) -> tuple[TaskRun, ...]:
-        """Return a transaction's history so far, in no particular order.
+        """Return the task runs that a transaction has recorded so far, in no particular order.
 
         Args:
-            transaction: One that ``has_history``, or one that ``run_tasks`` returned, whose child may have it.
-            nodes: Node IDs, or ``master``. A node that Nailgun left out of the transaction has no rows.
-            tasks: The tasks to include, or None for all.
-            include_summary: Also fetch Puppet's reports.
+            transaction: A transaction whose ``has_history`` is true, or the result of ``run_tasks``. For a parent
+                transaction, the history is read from its child.
+            nodes: Node IDs, or ``master``. Nothing is returned for nodes that Nailgun excluded from the transaction.
+            tasks: The tasks to include, or None for all tasks.
+            include_summary: Whether to fetch the Puppet reports too.
         """
         owner = self.find_history_owner(transaction)
         if owner is None:
@@ -399,7 +441,7 @@ class NailgunClient:
         return tuple(runs)
 
     def find_history_owner(self, transaction: Transaction) -> Transaction | None:
-        """Return the transaction that runs the tasks of this one: itself, or its child if that exists."""
+        """Return the transaction that holds the task history: ``transaction`` itself, its child, or None."""
         if transaction.has_history:
             return transaction
         if transaction.name != transactions.PARENT_NAME or transaction.env is None:
@@ -409,15 +451,23 @@ class NailgunClient:
     def run_tasks(
         self, env: int, nodes: Collection[str], tasks: Collection[str] | None, *, noop: bool = False
     ) -> Transaction:
-        """Force tasks, or for None all tasks, to run on nodes. Return the transaction, which may have ended already.
+        """Force tasks to run on the given nodes, and return the transaction, which may already be finished.
 
-        Nailgun silently leaves out offline nodes, tasks of other roles and tasks whose condition is false, so check
-        ``get_task_runs`` afterward. With ``noop``, Puppet only reports what it would change. It is never retried.
+        Nailgun silently skips offline nodes, tasks for other roles and tasks whose condition is false, so check
+        ``get_task_runs`` afterward. The request is never retried.
+
+        Args:
+            env: The environment ID.
+            nodes: The node IDs.
+            tasks: The task IDs, or None to run all tasks.
+            noop: If true, Puppet only reports what it would change.
 
         Raises:
-            ValueError: ``nodes`` or ``tasks`` is empty, or a node ID is invalid. Nailgun might take that for all nodes.
-            RunRefusedError: Nothing started. ``EnvironmentBusyError`` if another transaction is the reason.
-            RunOutcomeUnknownError: The tasks may have started.
+            ValueError: ``nodes`` or ``tasks`` is empty, or a node ID is invalid. Nailgun might apply such a request to
+                all nodes.
+            RunRefusedError: The tasks were not started. The error is an ``EnvironmentBusyError`` if another transaction
+                is running.
+            RunOutcomeUnknownError: The request failed, but the tasks may have started.
         """
         if (
             not nodes
@@ -434,7 +484,8 @@ class NailgunClient:
         query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
         if tasks is None and not version.supports_run_options:
             tasks = [task.id for task in self.get_deployment_tasks(env)]
-        # From Fuel 9.1 on, naming all tasks would skip those of old-style plugins, which Nailgun does not list.
+        # In Fuel 9.1 and later, use "deploy" to run all tasks. An explicit task list would miss the tasks of old-style
+        # plugins, because Nailgun does not list them.
         resource, body = ("deploy", {}) if tasks is None else ("deploy_tasks", sorted(set(tasks)))
         session, path = self._get_session(), f"/api/clusters/{env}/{resource}/?{query}"
         call = ApiCall("PUT", path, json.dumps(body).encode(), accept=_CLIENT_ERROR_STATUSES)
@@ -449,7 +500,7 @@ class NailgunClient:
             ) from None
         reason = json_bodies.extract_error_message(response) or f"HTTP {response.status}"
         message = f"Nailgun refused to run tasks in environment {env}: {reason}"
-        # Fuel 9.0 responds with 400.
+        # If the environment is busy, Fuel 9.0 responds with 400 instead of 409.
         if response.status == 409 or "task is already" in reason:
             raise EnvironmentBusyError(message, hint="wait until the running deployment has ended")
         raise RunRefusedError(message, hint="check the environment and its nodes in the Fuel UI")
@@ -500,7 +551,7 @@ class NailgunClient:
         self._send(self._get_session(), ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
 
     def _get_cluster_resource(self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
-        """GET and parse a resource below an environment. Raises an error if either does not exist."""
+        """GET and parse an environment's subresource. Raises an error if the environment or resource is missing."""
         path = f"/api/clusters/{env}/{resource}"
         parsed_body = self._get(path, parse)
         if parsed_body is None:
@@ -542,7 +593,11 @@ class NailgunClient:
         return ApiSession(transport, NAILGUN, token_source, policy=self._policy, timing=self._timing)
 
     def _open_session(self, base_url: str) -> ApiSession:
-        """Open a session. The first request has no token, and detects redirects and whether a login is required."""
+        """Open an API session.
+
+        The first request is sent without a token, to detect redirects and to find out whether authentication is
+        required.
+        """
         transport = self._create_transport(base_url)
         try:
             call = ApiCall("GET", _VERSION_PATH, idempotent=True, accept=urls.REDIRECT_STATUSES | {401})
@@ -584,7 +639,9 @@ class NailgunClient:
                 return session
         token_source = self._create_token_source(base_url)
         if token_source is None:
-            raise AccessError(f"Nailgun {base_url} requires a login, but no credentials are set", hint=_LOGIN_HINT)
+            raise AccessError(
+                f"Nailgun {base_url} requires authentication, but no credentials are set", hint=_LOGIN_HINT
+            )
         if base_url.startswith("http:") and not urls.is_loopback(base_url):
             _LOG.warning(
                 "Nailgun %s does not use TLS, so the token is sent in plain text; use https://<master>:8443", base_url

@@ -1,4 +1,4 @@
-"""Creates a Nailgun client from a URL, a CA file and the login environment variables (U3, U12)."""
+"""Creates a Nailgun client from a URL, a CA file and credentials in environment variables (U3, U12)."""
 
 from __future__ import annotations
 
@@ -22,11 +22,14 @@ MASTER_CERTIFICATE = Path("/var/lib/fuel/keys/master/nginx/nginx.crt")
 """The path of the web server's self-signed certificate on a Fuel master."""
 
 DEFAULT_LIMITS = TransferLimits(connect=5.0, read=120.0, total=240.0)
-"""Nailgun computes deployment data on demand, which can delay the first byte by a minute."""
+"""The default timeouts. Nailgun computes deployment data on demand, so it can take a minute to respond."""
 
 
 def get_keystone_trust(nailgun_trust: Trust, environ: Mapping[str, str], nailgun_url: str) -> Trust:
-    """Return how to verify Keystone's certificate: like Nailgun's if they share a host, else with the system CAs."""
+    """Return the TLS verification settings for Keystone.
+
+    If Keystone and Nailgun are on the same host, Nailgun's settings are used. Otherwise, the system CAs are used.
+    """
     return nailgun_trust if get_host(environ.get("OS_AUTH_URL", "")) == get_host(nailgun_url) else Trust()
 
 
@@ -43,7 +46,7 @@ def is_master_web_server(url: str, master_hosts: Collection[str], nailgun_url: s
 def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CERTIFICATE) -> Trust:
     """Return how to verify Nailgun's certificate: with ``ca_file``, the master's certificate, or the system CAs."""
     if ca_file is not None:
-        # Fuel writes the master's IP addresses into its certificate as DNS names, which no name check accepts.
+        # Fuel lists the master's IP addresses in the certificate as DNS names, so host name verification would fail.
         return Trust(ca_file, ignore_hostname=is_server_certificate(ca_file))
     return Trust(master_certificate, ignore_hostname=True) if master_certificate.is_file() else Trust()
 
@@ -59,15 +62,21 @@ def connect(
     timing: Timing | None = None,
     has_timed_out: threading.Event | None = None,
 ) -> NailgunClient:
-    """Return a client for the Nailgun at ``url``. It connects on first use.
+    """Return a Nailgun client that connects on first use.
 
-    ``ca_file`` holds the CAs to trust. Without it, ``master_certificate`` is pinned if that file exists. The host name
-    is then not checked, because a master has several names and its certificate lists only one. Credentials come from
-    the ``OS_*`` variables in ``environ`` or from ``clouds.yaml``. Without an auth URL, the Keystone behind Nailgun's
-    web server is used. Raises ``SettingsError``.
+    Args:
+        url: Nailgun's base URL.
+        environ: The environment variables. Credentials are read from the ``OS_*`` variables or from ``clouds.yaml``. If
+            no auth URL is set, the Keystone behind Nailgun's web server is used.
+        ca_file: A file that contains the CA certificates to trust.
+        master_certificate: The certificate to pin if it exists and ``ca_file`` is None. The host name is then not
+            verified, because a master has several names and its certificate lists only one.
+        has_timed_out: An event that several clients can share. Once a request has timed out after the full default
+            timeout, all of these clients stop sending requests (F8). Shorter timeouts do not set the event, because a
+            busy master often exceeds them.
 
-    The clients that share ``has_timed_out`` stop asking once one of them has waited as long as the default limits
-    allow (F8). A shorter timeout does not count, because a master that is only busy often exceeds it.
+    Raises:
+        SettingsError: A setting, such as the URL or the CA file, is invalid.
     """
     if ca_file is not None and not ca_file.is_file():
         raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --nailgun-ca")
@@ -93,11 +102,11 @@ def connect(
                 return None
             login_environ = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
         login_environ = {**login_environ, **get_master_defaults(login_environ, {get_host(base_url)})}
-        # Imported late, because loading keystoneauth takes longer than a small run.
-        from configdb_sync.infrastructure.keystone.authentication import read_login
+        # Imported late, because loading keystoneauth takes longer than a small sync.
+        from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 
         keystone_trust = get_keystone_trust(trust, login_environ, base_url)
-        return read_login(
+        return create_keystone_session(
             login_environ, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
         )
 

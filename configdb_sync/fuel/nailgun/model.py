@@ -24,10 +24,16 @@ COMMON_UID = "common"
 """The uid under which split deployment data lists the values shared by all nodes."""
 
 _SECRET_TYPES = ("password", "file")
-"""The types of the Fuel UI's secret fields. Files are keys and licenses. ``hidden`` fields are mostly constants."""
+"""The Fuel UI field types that are treated as secret.
+
+``file`` fields contain keys and licenses. ``hidden`` fields are not included, because they are mostly constants.
+"""
 
 _UNLISTED_KEYS = ("network_metadata", "nodes")
-"""The common deployment data that can be edited without a trace in ``changes``: nodes' names, tags and attributes."""
+"""The keys of the shared deployment data that hold node names, tags and attributes.
+
+Nailgun does not record edits to this data in the environment's ``changes`` field.
+"""
 
 _T = TypeVar("_T")
 Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
@@ -48,24 +54,27 @@ class NailgunVersion(msgspec.Struct, frozen=True):
 
     @property
     def supports_run_options(self) -> bool:
-        """Whether the release is known to force a whole graph on some nodes, and to honor ``noop_run``.
+        """Whether this release is known to support ``noop_run`` and forced runs of all tasks on selected nodes.
 
-        Fuel 9.0 forces only named tasks, and 9.0.1 (which says ``9.0``) really runs the tasks of a noop run.
+        Fuel 9.0 can force only tasks that are listed by name. Fuel 9.0.1, which reports its version as ``9.0``, ignores
+        ``noop_run`` and really runs the tasks.
         """
         return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
 
     @property
     def clears_changes(self) -> bool:
-        """Whether a deployment empties an environment's ``changes``. The graph sequences of Fuel 10 and 11 never do."""
+        """Whether a deployment clears the environment's ``changes`` field. Fuel 10 and 11 never clear it."""
         return self.release.startswith("9.")
 
 
 @dataclass(frozen=True)
 class UndeployedChange:
-    """Something that was saved in Fuel but not deployed.
+    """A change that was saved in Fuel but has not been deployed.
 
-    ``name`` says what: Nailgun's own ``attributes``, ``networks``, ``disks`` or ``interfaces``, or ``addition``,
-    ``deletion``, ``roles`` or ``deployment data (KEYS)``. ``node`` is None if it concerns the whole environment.
+    Attributes:
+        name: The kind of change. Nailgun reports ``attributes``, ``networks``, ``disks`` and ``interfaces``. The client
+            adds ``addition``, ``deletion``, ``roles`` and ``deployment data (KEYS)``.
+        node: The node ID, or None if the change applies to the whole environment.
     """
 
     name: str
@@ -135,7 +144,7 @@ class PluginSettings:
     """A plugin's settings from the Fuel UI.
 
     ``values`` maps attribute names to values and may include a password. ``metadata`` holds the plugin's constants
-    along with Nailgun's bookkeeping.
+    along with Nailgun's internal fields.
     """
 
     enabled: bool
@@ -283,14 +292,14 @@ def parse_release_version(body: Json) -> str:
 
 
 def parse_network_settings(body: Json) -> str:
-    """Return an environment's network settings in a form that is equal if the settings are."""
+    """Return an environment's network settings as a normalized string that can be compared for equality."""
     settings = convert_body(body, _NetworksBody, "the network configuration")
     networks = sorted(json.dumps(network, sort_keys=True) for network in settings.networks)
     return json.dumps([networks, settings.networking_parameters], sort_keys=True)
 
 
 def digest_attribute_values(body: Json) -> str:
-    """Return a digest of the values in an environment's attributes. Installing a plugin does not change it."""
+    """Return a digest of an environment's attribute values. Installing a plugin does not change the digest."""
     values = {}
     for name, section in convert_body(body, _AttributesBody, "the attribute list").editable.items():
         attributes = convert_body(section, dict[str, Json], "a section of the attributes")
@@ -308,7 +317,7 @@ def parse_common_data(body: Json) -> dict[str, str]:
 
 
 def digest_unlisted_keys(common: Mapping[str, Json]) -> dict[str, str]:
-    """Return a digest of each part of the common deployment data whose changes Fuel does not list."""
+    """Return digests of the shared deployment data, for the keys that Fuel does not track changes to."""
     return {key: hash_value(common[key]) for key in _UNLISTED_KEYS if key in common}
 
 
@@ -335,7 +344,7 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
 
 
 def parse_role_tags(body: Json) -> dict[str, tuple[str, ...]]:
-    """Return the tags of each role that has any, from the response to ``GET /api/clusters/ID/roles``."""
+    """Parse the response to ``GET /api/clusters/ID/roles`` into tags by role, omitting roles without tags."""
     return {role.name: role.meta.tags for role in convert_body(body, list[_RoleBody], "the roles") if role.meta.tags}
 
 
@@ -350,7 +359,10 @@ def parse_cluster_ids(body: Json) -> list[int]:
 
 
 def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
-    """Return the settings of a plugin's chosen version from an environment's attributes, or None if it has none."""
+    """Extract the settings of a plugin's selected version from an environment's attributes.
+
+    Returns None if the attributes do not include the plugin.
+    """
     sections = convert_body(body, _AttributesBody, "the attribute list").editable
     if plugin not in sections:
         return None
@@ -368,9 +380,9 @@ def _get_values(attributes: Mapping[str, Json]) -> dict[str, Json]:
 
 
 def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
-    """Return the keys that the secret fields of an environment's attributes have in its deployment data."""
+    """Find the secret fields in an environment's attributes, and return their key paths in the deployment data."""
     fields = parse_node_secret_fields(convert_body(body, _AttributesBody, "the attribute list").editable)
-    # Nailgun moves the fields of this section to the top level.
+    # Nailgun moves the fields of the "common" section to the top level.
     return frozenset(path[1:] if path[0] == "common" else path for path in fields)
 
 
@@ -386,19 +398,22 @@ def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
 
 
 def parse_interface_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
-    """Return the keys that the secret fields in a node's list of interfaces have in its ``network_scheme``."""
+    """Find the secret fields in a node's interface list, and return their key paths in ``network_scheme``."""
     interfaces = convert_body(body, list[_InterfaceBody], "the interface list")
     return frozenset(path for interface in interfaces for path in parse_bond_secret_fields(interface.attributes))
 
 
 def parse_bond_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
-    """Return the keys that the secret fields in the attributes of a bond or a NIC have in ``network_scheme``."""
+    """Find the secret fields in bond or NIC attributes, and return their key paths in ``network_scheme``."""
     # Nailgun puts the fields of all plugins in one mapping. The body is null if the node is in no environment.
     return frozenset(("vendor_specific", name) for _, name in parse_node_secret_fields(body or {}))
 
 
 def _list_attribute_sets(section: Json) -> list[dict[str, Json]]:
-    """Return a section and, for a plugin, its versions. A malformed section must not hide the fields of the others."""
+    """Return the attribute mappings in a settings section, including one for each plugin version.
+
+    A malformed section does not raise an error, so that the secret fields of the other sections are still found.
+    """
     try:
         return [section, *msgspec.convert(section, _PluginSection).metadata.versions]
     except msgspec.ValidationError:
@@ -406,7 +421,7 @@ def _list_attribute_sets(section: Json) -> list[dict[str, Json]]:
 
 
 def _find_chosen_attributes(plugin: _PluginMetadata) -> dict[str, Json]:
-    """Return the attributes of the chosen version, or else of the only version, or else an empty dict."""
+    """Return the attributes of the plugin's selected or only version, or an empty dict if there is neither."""
     versions = convert_body(plugin.versions, list[_PluginVersion], "the plugin's version list")
     for version, attributes in zip(versions, plugin.versions, strict=True):
         if version.metadata.get("plugin_id") == plugin.chosen_id:
@@ -415,7 +430,7 @@ def _find_chosen_attributes(plugin: _PluginMetadata) -> dict[str, Json]:
 
 
 def parse_links(body: Json) -> tuple[PluginLink, ...]:
-    """Parse an environment's dashboard links. Their texts come from other plugins and are not sanitized."""
+    """Parse an environment's dashboard links. The link text comes from other plugins and is not sanitized."""
     return tuple(
         PluginLink(_str_or_empty(link.title), _str_or_empty(link.url), _str_or_empty(link.description), link.id)
         for link in convert_body(body, list[_LinkBody], "the link list")

@@ -1,4 +1,4 @@
-"""An environment's nodes as listed by Nailgun, and which of them can be synced now."""
+"""Nailgun's node list for an environment, and the checks that decide whether a node can be synced."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
 
 DEPLOYING = "deploying"
-"""The status of a node in the running deployment, from the end of its first task to the end of its last."""
+"""The status of a node that is being deployed. Nailgun sets it only after the node's first task has finished."""
 
 READY = "ready"
 """The status of a deployed node outside a running deployment."""
@@ -40,7 +40,13 @@ def get_skip_reason(node: NailgunNode) -> str | None:
 
 
 class RoleCheck(NamedTuple):
-    """A node's ``roles`` according to Nailgun, and the names that its files have in excess or lack."""
+    """The result of comparing the roles in a node's files with the roles in Nailgun.
+
+    Attributes:
+        roles: The node's roles according to Nailgun.
+        unassigned: The roles that appear in the files but are not assigned to the node.
+        omitted: The assigned roles that are missing from the files.
+    """
 
     roles: tuple[str, ...]
     unassigned: tuple[str, ...]
@@ -48,11 +54,11 @@ class RoleCheck(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Roster:
-    """The nodes of one environment, as listed by the Nailgun at ``url``.
+class NailgunNodeList:
+    """The nodes of one environment, as listed by the Nailgun server at ``url``.
 
-    Since Fuel 9.2, a node's files list the tags of its roles instead of the roles. A role that is not in
-    ``tags_by_role`` is its own only tag.
+    Since Fuel 9.2, a node's files list role tags instead of role names. ``tags_by_role`` maps each role to its tags. A
+    role without an entry has a single tag, which is the role name.
     """
 
     url: str
@@ -82,7 +88,11 @@ class Roster:
 
     @property
     def has_running_deployment(self) -> bool:
-        """Whether any node is being deployed. One that went offline in a deployment may keep that status for long."""
+        """Whether any online node is being deployed.
+
+        Offline nodes are ignored, because a node that goes offline during a deployment can keep the ``deploying``
+        status for a long time.
+        """
         return any(node.online and node.status == DEPLOYING for node in self.nodes)
 
     def is_deploying(self, uid: str) -> bool:
@@ -113,10 +123,11 @@ class Roster:
             )
 
     def check_roles(self, uid: str, claimed_roles: Sequence[str], denied_roles: Collection[str] = ()) -> RoleCheck:
-        """Compare the roles in a node's files with those that Nailgun has assigned to it (U4).
+        """Compare the roles in a node's files (``claimed_roles``) with the roles assigned in Nailgun (U4).
 
-        Nailgun's node list does not say which node is the primary one of a role, so the files decide that, except
-        for ``denied_roles``. A role that is assigned but not yet deployed counts once the files have it.
+        Nailgun's node list does not identify primary nodes, so a role such as ``primary-controller`` is accepted on any
+        controller, unless the role is in ``denied_roles``. A role that is assigned but not yet deployed is accepted as
+        soon as it appears in the files.
         """
         node = self.by_id[uid]
         tags = self._list_tags(node.roles)
@@ -134,7 +145,7 @@ class Roster:
         )
 
     def describe_node(self, uid: str) -> str:
-        """Return a text that changes when Nailgun renames a node, or changes its roles or their tags."""
+        """Return a string for detecting changes to a node's name, roles or role tags in Nailgun."""
         node = self.by_id.get(uid)
         if node is None:
             return ""

@@ -1,6 +1,9 @@
-"""Nailgun's deployment tasks, transactions and their history, and the parsers for their JSON (U34).
+"""Nailgun's deployment tasks, transactions and task history, and the parsers for their JSON (U34).
 
-As in ``model``, responses are untrusted, and the parsers raise ``ValueError`` without quoting a value.
+A transaction is a Nailgun job, such as a deployment. A deployment can consist of a parent transaction and a child
+transaction that runs the tasks.
+
+Responses are untrusted. As in the ``model`` module, the parsers raise ``ValueError`` without quoting the invalid value.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ _MAX_MESSAGE_LENGTH = 1000
 
 
 class TaskStatus(StrEnum):
-    """The state of a task on a node. ``missing`` means that the transaction's history has no such row."""
+    """The status of a task on a node. ``missing`` means that the task is not in the transaction's history."""
 
     PENDING = "pending"
     RUNNING = "running"
@@ -54,13 +57,13 @@ class TaskDefinition:
 
 @dataclass(frozen=True)
 class Transaction:
-    """A job of Nailgun, such as a deployment. Later transactions have higher IDs.
+    """A Nailgun job, such as a deployment. Later transactions have higher IDs.
 
     Attributes:
         status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
-        is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
-        message: One printable line. It may quote deployment data, so mask it before showing it.
-        started_at, ended_at: Seconds since the epoch by the master's clock, or None. Fuel 9.0 records neither.
+        is_dry_run: Whether this is a dry run or a noop run, in which tasks become ``ready`` without changing anything.
+        message: Nailgun's message as one printable line. It may quote deployment data, so mask it before displaying it.
+        started_at, ended_at: Unix times from the master's clock, or None. Fuel 9.0 does not record them.
     """
 
     id: int
@@ -73,7 +76,7 @@ class Transaction:
     ended_at: float | None = None
 
     def was_running_at(self, moment: float) -> bool:
-        """Return whether it is known to have been running at a moment, given in seconds since the epoch (U38)."""
+        """Return whether the transaction's timestamps show that it was running at the given Unix time (U38)."""
         if self.started_at is None or moment < self.started_at:
             return False
         return self.is_running or (self.ended_at is not None and moment <= self.ended_at)
@@ -85,17 +88,20 @@ class Transaction:
 
     @property
     def has_succeeded(self) -> bool:
-        """Whether it has ended without an error."""
+        """Whether the transaction finished without an error."""
         return self.status == "ready"
 
     @property
     def has_history(self) -> bool:
-        """Whether the transaction runs tasks itself, unlike a parent, a network check or a provisioning."""
+        """Whether the transaction runs deployment tasks, and therefore has a task history.
+
+        This is false for parent transactions, network checks and provisioning.
+        """
         return self.name in {"deployment", _DRY_RUN_NAME}
 
     @property
     def is_real_deployment(self) -> bool:
-        """Whether it runs tasks itself, and they can change nodes."""
+        """Whether the transaction runs deployment tasks and is not a dry run."""
         return self.has_history and not self.is_dry_run
 
 
@@ -109,7 +115,7 @@ class PuppetMessage:
 
 @dataclass(frozen=True)
 class TaskSummary:
-    """Puppet's report on one task: the numbers of resources that differ and that failed, and its messages."""
+    """The Puppet report for one task: its messages, and the numbers of out-of-sync and failed resources."""
 
     out_of_sync: int = 0
     failed: int = 0
@@ -124,7 +130,7 @@ class TaskRun:
         node: A node ID, or ``master``.
         status: ``pending``, ``running``, ``ready``, ``error`` or ``skipped``. After a failure, the tasks that were not
             reached stay ``pending``.
-        summary: None unless it was requested and the node sent one. Fuel 9.0 has none.
+        summary: The Puppet report, if it was requested and the node sent it. Always None in Fuel 9.0.
     """
 
     node: str
@@ -134,10 +140,13 @@ class TaskRun:
 
 
 def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Transaction | None:
-    """Return the child that runs a parent's tasks, given all transactions of its environment, oldest first.
+    """Return the child transaction that runs the tasks of ``parent``, or None.
 
-    Only ``/api/tasks`` names a parent, and it hides a transaction once the next one starts. But Nailgun creates both
-    while it holds the environment's lock, so the child is the next deployment.
+    ``transactions`` must contain all of the environment's transactions, oldest first. The child is the first deployment
+    after the parent, because Nailgun creates both while it holds the environment's lock.
+
+    The parent ID cannot be used for this lookup. Only ``/api/tasks`` reports it, and that endpoint hides a transaction
+    as soon as the next one starts.
     """
     later_transactions = (other for other in transactions if other.id > parent.id)
     candidates = itertools.takewhile(lambda other: other.name != PARENT_NAME, later_transactions)
@@ -145,10 +154,14 @@ def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Tran
 
 
 def was_stopped(transaction_id: int, transactions: Iterable[Transaction]) -> bool:
-    """Return whether someone has stopped a deployment, given all transactions of its environment, oldest first.
+    """Return whether a user stopped a deployment.
 
-    Nailgun ends a stopped deployment as ``ready``. The only trace is a separate transaction that follows it, so
-    ``transaction_id`` must be that of the child, if there is one.
+    Nailgun marks a stopped deployment as ``ready``. The stop can be detected only from the ``stop_deployment``
+    transaction that follows it.
+
+    Args:
+        transaction_id: The ID of the deployment. If the deployment has a child transaction, pass the child's ID.
+        transactions: All of the environment's transactions, oldest first.
     """
     later = (other for other in transactions if other.id > transaction_id)
     before_next = itertools.takewhile(lambda other: other.name != PARENT_NAME and not other.has_history, later)
@@ -161,7 +174,7 @@ _Selector = str | tuple[str, ...] | None
 class _TaskBody(msgspec.Struct):
     id: Name
     type: Name
-    # Task files say "role"; Nailgun returns both.
+    # Task files use "role". Nailgun returns both "role" and "roles".
     role: _Selector = None
     roles: _Selector = None
     groups: _Selector = None
@@ -264,7 +277,7 @@ def parse_transactions(body: Json, env: int) -> tuple[Transaction, ...]:
 
 
 def parse_task_runs(body: Json) -> tuple[TaskRun, ...]:
-    """Parse a deployment history. Rows without a node are left out: they are padding, or synchronization points."""
+    """Parse a deployment history. Rows without a node (padding and synchronization points) are omitted."""
     return tuple(
         TaskRun(
             node=row.node_id,
@@ -278,7 +291,7 @@ def parse_task_runs(body: Json) -> tuple[TaskRun, ...]:
 
 
 def _parse_summary(body: Json) -> TaskSummary | None:
-    """Return None for anything but a Puppet report. Nailgun stores whatever the node sent."""
+    """Parse a Puppet report, or return None if it is invalid. Nailgun stores reports without validating them."""
     try:
         summary = convert_body(body, _SummaryBody, "the summary")
     except ValueError:
@@ -293,13 +306,14 @@ def get_next_id(transactions: Sequence[Transaction]) -> int:
 
 
 def find_running_id(transactions: Sequence[Transaction]) -> int:
-    """Return the transaction whose tasks are running now, or 0."""
+    """Return the ID of the transaction that is currently running tasks, or 0 if there is none."""
     running = [entry.id for entry in transactions if entry.has_history and entry.is_running]
-    # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
+    # Prefer the status "running", because queued deployment graphs are "pending". Fall back to the first pending
+    # transaction, because Fuel 9.0 may also report the active transaction as "pending".
     started = [entry.id for entry in transactions if entry.id in running and entry.status == "running"]
     return started[-1] if started else next(iter(running), 0)
 
 
 def _convert_time(time: datetime | None) -> float | None:
-    """Return seconds since the epoch. Nailgun's times are in UTC, but do not say so."""
+    """Convert a Nailgun timestamp to Unix time. Nailgun uses UTC but omits the time zone."""
     return None if time is None else time.replace(tzinfo=time.tzinfo or UTC).timestamp()

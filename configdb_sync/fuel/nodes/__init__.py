@@ -1,1 +1,1 @@
-"""Access to files on nodes. This package knows nothing about ConfigDB or the content of the files."""
+"""Access to files on nodes. This package is independent of ConfigDB and does not interpret file contents."""

@@ -1,8 +1,8 @@
 """Nodes stored as local directory trees, ``<root>/node-<id>/etc/hiera/...``, such as copies made with ``rsync``.
 
 The node ID is the literal text after ``node-`` and must equal the ``uid`` fact, so ``node-07`` does not match a ``uid``
-of 7. Other entries in the root are ignored. A ``node-<id>`` symlink is listed and then fails to open, because skipping
-it would silently omit a node.
+of 7. Other entries in the root directory are ignored. If ``node-<id>`` is a symlink, reading the node fails with an
+error, so that the node is not silently omitted.
 """
 
 from __future__ import annotations

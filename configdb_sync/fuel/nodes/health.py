@@ -1,7 +1,10 @@
-"""The checks of a node's health, and the parsers of their untrusted output (U37, U43). No I/O.
+"""Node health checks, and the parsers for their untrusted output (U37, U43).
 
-To add a check, write ``remote/scripts/health-NAME.sh`` and add an entry to ``CHECKS``. The script prints nothing on a
-node to which it does not apply.
+Each check reports on *health items*. A health item is a string that identifies one monitored component, such as
+``nova-compute`` or ``haproxy:glance-api``. ``HealthSample`` lists all kinds of items. This module performs no I/O.
+
+To add a check, write ``remote/scripts/health-NAME.sh`` and add an entry to ``CHECKS``. If the check does not apply to a
+node, the script must print nothing.
 """
 
 from __future__ import annotations
@@ -35,15 +38,21 @@ from configdb_sync.fuel.nodes.remote.command_output import (
 
 APACHE = "apache2"
 MEMBERSHIP = "pacemaker:membership"
-"""The item for the node itself: Pacemaker responds, and the node is online, has quorum and is not in standby."""
+"""The health item for the node's Pacemaker membership.
+
+The item is healthy if Pacemaker responds and the node is online, has quorum and is not in standby.
+"""
 QUORUM_ITEM = "pacemaker:no-quorum-policy"
-"""Healthy if Pacemaker requires a quorum, as Fuel has it do with three or more controllers."""
+"""The health item for Pacemaker's quorum policy.
+
+The item is healthy if Pacemaker requires a quorum, which Fuel configures when there are three or more controllers.
+"""
 OSD_PREFIX = "ceph:osd."
-"""The start of an OSD's item, which ends with its ID."""
+"""The prefix of the health item for a Ceph OSD, as in ``ceph:osd.3``."""
 _MONGODB_MEMBER = "mongodb:member"
 
 CHECK_SECONDS = 25
-"""The time limit of each check. A node runs them all at once."""
+"""The time limit for each health check. The checks on a node run concurrently."""
 _REQUEST_SECONDS = 20
 
 _STOPPED = "stopped "
@@ -80,28 +89,36 @@ _CONNECTED_PROGRAMS = (
     *("neutron-server", "neutron-sriov-nic-agent"),
     *("nova-cert", "nova-compute", "nova-conductor", "nova-consoleauth", "nova-scheduler"),
 )
-"""The daemons that are always connected to RabbitMQ. An API connects only when a request needs it."""
+"""The daemons that keep a permanent connection to RabbitMQ. API daemons connect only on demand."""
 
 
 @dataclass(frozen=True)
 class HealthSample:
-    """One sample of a node's health. An item in a doubtful state is neither healthy nor unhealthy.
+    """The results of running the health checks once on one node.
 
-    An item is the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION``,
-    ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` or ``mongodb:member``. The items for
-    readiness (U43) are ``api:NAME``, ``database:PROGRAM``, ``router:ID``, ``dhcp:NETWORK_ID``, ``bridge:external``,
-    ``volume:BACKEND`` and ``galera:synced``.
+    Each monitored component is identified by a string called a health item:
+
+    - Services: the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION``,
+      ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` and ``mongodb:member``.
+    - Readiness probes (U43): ``api:NAME``, ``database:PROGRAM``, ``router:ID``, ``dhcp:NETWORK_ID``,
+      ``bridge:external``, ``volume:BACKEND`` and ``galera:synced``.
+
+    An item whose state is uncertain appears in neither ``healthy`` nor ``unhealthy``.
 
     Attributes:
-        healthy: For each item that works, a mark that stays equal while it is stable, such as a process ID.
-        unhealthy: The items that their supervisor says should work on this node, but that do not.
-        checked: The titles of the checks that ran and found an item.
-        unchecked: Why a check could not run, by title. A peer that is not on the node is not listed.
-        unstable: In a sample that stands for several, the items that came, went or changed their mark meanwhile.
-        stopped: The init system's services that it neither runs nor is about to start.
-        unmanaged: The programs that Pacemaker has started on this node, but must leave alone, as in maintenance mode.
-        reasons: What is wrong with an item, such as ``HTTP 503``, if its check can tell.
-        listed_kinds: The kinds of hosted item, such as ``router``, of which the sample has all that belong on the node.
+        healthy: Maps each working item to a marker, such as a process ID, that does not change while the item is
+            stable.
+        unhealthy: The items that should be working on this node according to their supervisor, but are not.
+        checked: The titles of the checks that ran and found at least one item.
+        unchecked: Maps the title of each check that could not run to the reason. Checks for software that is not
+            installed on the node are omitted.
+        unstable: If this object summarizes several samples, the items that appeared, disappeared or changed their
+            marker between the samples.
+        stopped: The init services that are neither running nor about to start.
+        unmanaged: The programs that Pacemaker started on this node but does not currently manage, for example because
+            of maintenance mode.
+        reasons: Maps items to the reason for their failure, such as ``HTTP 503``, if the check reports one.
+        listed_kinds: The kinds of Neutron items (``router`` or ``dhcp``) that were listed completely for this node.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)
@@ -115,26 +132,29 @@ class HealthSample:
     listed_kinds: frozenset[str] = frozenset()
 
     def list_unassigned(self, items: Iterable[str]) -> frozenset[str]:
-        """Return the routers and DHCP servers among some items that are deleted, disabled or on other nodes (U43)."""
+        """Return the routers and DHCP servers in ``items`` that are no longer assigned to this node (U43).
+
+        They have been deleted, disabled or moved to another node.
+        """
         listed = frozenset(item for item in items if get_item_kind(item) in self.listed_kinds)
         return listed.difference(self.healthy, self.unhealthy)
 
     def describe(self, items: Iterable[str]) -> str:
-        """Return some items as a text, each with its reason, as in ``api:glance-api (HTTP 503), nova-api``."""
-        # A long list is cut off, and hundreds of routers must not hide the daemon that has failed.
+        """Format health items with their failure reasons, as in ``api:glance-api (HTTP 503), nova-api``."""
+        # Sort routers and DHCP servers last. Long lists are truncated, so they could hide the daemon that failed.
         ordered = sorted(items, key=lambda item: (is_hosted(item), item))
         return format_names([f"{item} ({self.reasons[item]})" if item in self.reasons else item for item in ordered])
 
 
 @dataclass(frozen=True)
 class Check:
-    """One kind of check, whose script is ``health-NAME.sh``.
+    """A health check, which is implemented by the ``health-NAME.sh`` script.
 
     Attributes:
-        parse: Returns the items in the script's lines. Raises ``ValueError``.
-        get_arguments: Returns the script's arguments for a node ID.
-        unhealthy_on_failure: The items that are unhealthy if the script fails.
-        is_required: Whether a failure of the script is an error of the whole node.
+        parse: A function that parses the script's output lines. It raises ``ValueError`` if they are malformed.
+        get_arguments: A function that returns the script's arguments for a node ID.
+        unhealthy_on_failure: The health items to report as unhealthy if the script fails.
+        is_required: Whether a script failure is reported as an error for the whole node.
     """
 
     name: str
@@ -146,7 +166,7 @@ class Check:
 
 
 def get_program(item: str) -> str:
-    """Return the program behind an item, such as ``heat-engine`` for ``pacemaker:p_heat-engine``."""
+    """Return the program that a health item belongs to, such as ``heat-engine`` for ``pacemaker:p_heat-engine``."""
     match item.split(":", 1):
         case ["pacemaker", primitive]:
             return get_resource_program(primitive)
@@ -161,12 +181,17 @@ def get_program(item: str) -> str:
 
 
 def is_daemon(item: str) -> bool:
-    """Return whether an item is a process under an init system or Pacemaker, and not something that one provides."""
+    """Return whether a health item is an init or Pacemaker service, as opposed to an API or router, for example."""
     return ":" not in item or item.startswith("pacemaker:")
 
 
 def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
-    """Combine the outputs of all checks, by name. Raises ``ValueError``, or ``NodeError`` if a required one failed."""
+    """Combine the outputs of all health checks, keyed by check name, into one sample.
+
+    Raises:
+        NodeError: A required check failed.
+        ValueError: An output is malformed.
+    """
     healthy: dict[str, str] = {}
     unhealthy: set[str] = set()
     stopped: set[str] = set()
@@ -193,7 +218,8 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
             listed_kinds |= result.listed_kinds
             if not result.unchecked and (result.healthy or result.unhealthy or check.is_required):
                 checked.append(check.title)
-    # Ironic's single nova-compute may move to another controller, and takes its connections along.
+    # Ignore the RabbitMQ connection of Ironic's nova-compute, because Pacemaker may move that daemon to another
+    # controller.
     if "pacemaker:p_nova_compute_ironic" in healthy:
         healthy.pop("rabbitmq:nova-compute", None)
     return HealthSample(
@@ -209,7 +235,10 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
 
 
 def list_apache_programs(lines: list[str]) -> set[str]:
-    """Return Apache and its applications, working or not, from the output of its check. Raises ``ValueError``."""
+    """Return the names of Apache and its WSGI applications from the output of ``health-apache.sh``.
+
+    Unhealthy applications are included. Raises ``ValueError`` if the output is malformed.
+    """
     return {APACHE, *_group_numbers(lines[1:])} if lines else set()
 
 
@@ -224,7 +253,7 @@ def _parse_init(lines: list[str]) -> HealthSample:
     if lines == ["none"]:
         return HealthSample(unchecked={"services": "neither Upstart nor systemd was found"})
     if lines[:1] not in (["systemd"], ["upstart"]):
-        raise ValueError("the init system is not named")
+        raise ValueError("the output does not start with the name of the init system")
     stopped = frozenset(line.removeprefix(_STOPPED) for line in lines if line.startswith(_STOPPED))
     running = _group_numbers([line for line in lines[1:] if not line.startswith(_STOPPED)])
     return HealthSample({name: str(pids[0]) for name, pids in running.items()}, stopped=stopped.difference(running))
@@ -237,13 +266,13 @@ def _parse_pacemaker(lines: list[str]) -> HealthSample:
     for resource in cluster.resources:
         item = f"pacemaker:{resource.primitive}"
         if not cluster.is_started(resource):
-            # Without a failure, it is disabled, banned or meant for other nodes.
+            # A stopped resource that has not failed is disabled, banned or intended for other nodes.
             if resource.has_failed_here:
                 unhealthy.add(item)
         elif resource.program not in KNOWN_PROGRAMS or cluster.node not in resource.nodes:
             healthy[item] = ""
         elif pid := cluster.pids.get(resource.program):
-            # A dead daemon shows as started until its next monitor operation.
+            # Require a process, because Pacemaker reports a dead daemon as started until the next monitor operation.
             healthy[item] = pid
     local_resources = (resource for resource in cluster.resources if cluster.node in resource.nodes)
     unmanaged = frozenset(resource.program for resource in local_resources if not resource.is_managed)
@@ -268,7 +297,7 @@ def _parse_haproxy(lines: list[str]) -> HealthSample:
             statuses[f"haproxy:{backend}"].add(status)
             failed_checks[f"haproxy:{backend}"] += int(count or 0)
     if not statuses:
-        return HealthSample(unchecked={"HAProxy's rows": "HAProxy checks no server that is named after this node"})
+        return HealthSample(unchecked={"HAProxy backends": "HAProxy does not monitor any server with this node's name"})
     return HealthSample(
         {item: str(count) for item, count in failed_checks.items() if statuses[item] == {"UP"}},
         frozenset(item for item, values in statuses.items() if any(status.startswith("DOWN") for status in values)),
@@ -280,29 +309,29 @@ def _parse_apache(lines: list[str]) -> HealthSample:
     if not pid:
         return HealthSample(unhealthy=frozenset({f"apache:{APACHE}"}))
     healthy, unhealthy = {f"apache:{APACHE}": str(pid)}, set()
-    silent = []
+    unresponsive = []
     for name, statuses in _group_numbers(lines[1:]).items():
         if max(statuses) >= HTTPStatus.INTERNAL_SERVER_ERROR:
             unhealthy.add(f"apache:{name}")
         elif any(statuses):
-            # mod_wsgi replaces processes as it likes, so their IDs say nothing.
+            # mod_wsgi can replace its processes at any time, so a new process ID does not indicate a crash.
             healthy[f"apache:{name}"] = ""
         else:
-            silent.append(name)
-    unchecked = {"Apache's applications": f"{', '.join(sorted(silent))} did not respond"} if silent else {}
+            unresponsive.append(name)
+    unchecked = {"Apache applications": f"{', '.join(sorted(unresponsive))} did not respond"} if unresponsive else {}
     return HealthSample(healthy, frozenset(unhealthy), unchecked=unchecked)
 
 
 def _parse_rabbitmq(lines: list[str]) -> HealthSample:
-    # Inode numbers grow, so the lowest stands for the oldest connection. It outlives the changes of a pool, whereas a
-    # daemon that the broker keeps rejecting has a new one each time.
+    # Use the oldest connection, which has the lowest inode number, as the stability marker. It stays the same when a
+    # connection pool grows or shrinks, but changes if the broker keeps rejecting the daemon.
     inodes = {program: set(numbers) - {0} for program, numbers in _group_numbers(lines).items()}
     return HealthSample({f"rabbitmq:{program}": str(min(numbers)) for program, numbers in inodes.items() if numbers})
 
 
 def _parse_ceph(lines: list[str]) -> HealthSample:
     osds = match_lines(_OSD, [line for line in lines if line.startswith("osd.")])
-    # An OSD that keeps dropping out of the cluster comes up in a new epoch each time.
+    # Use the "up_from" epoch as the stability marker, because it changes whenever an OSD rejoins the cluster.
     healthy = {OSD_PREFIX + osd["id"]: osd["up_from"] for osd in osds if osd["state"] == "up in"}
     unhealthy = {OSD_PREFIX + osd["id"] for osd in osds if osd["state"] == "down in"}
     if local_names := {line.removeprefix("mon.") for line in lines if line.startswith("mon.")}:
@@ -314,13 +343,13 @@ def _parse_ceph(lines: list[str]) -> HealthSample:
             raise ValueError("the status of Ceph's quorum is malformed") from None
         if local_names & quorum_names:
             healthy["ceph:mon"] = ""
-        elif local_names & known_names:  # A monitor that was removed from the cluster may have left its directory.
+        elif local_names & known_names:  # A removed monitor may have left its directory behind.
             unhealthy.add("ceph:mon")
     return HealthSample(healthy, frozenset(unhealthy))
 
 
 def _parse_mongodb(lines: list[str]) -> HealthSample:
-    # The shell prints its warnings to standard output too.
+    # Search all lines, because the mongo shell also prints warnings to standard output.
     if "true" in lines:
         return HealthSample({_MONGODB_MEMBER: ""})
     return HealthSample(unhealthy=frozenset({_MONGODB_MEMBER}))
@@ -363,20 +392,20 @@ CHECKS = (
     Check("init", "services", _parse_init, is_required=True),
     Check(
         "pacemaker",
-        "Pacemaker's resources",
+        "Pacemaker resources",
         _parse_pacemaker,
         lambda _: sorted(KNOWN_PROGRAMS),
         unhealthy_on_failure=frozenset({MEMBERSHIP}),
     ),
     Check("quorum", "quorum settings", _parse_quorum),
-    Check("haproxy", "HAProxy's rows", _parse_haproxy, lambda node_id: [node_id]),
-    Check("apache", "Apache's applications", _parse_apache, lambda _: [str(_REQUEST_SECONDS)]),
+    Check("haproxy", "HAProxy backends", _parse_haproxy, lambda node_id: [node_id]),
+    Check("apache", "Apache applications", _parse_apache, lambda _: [str(_REQUEST_SECONDS)]),
     Check("rabbitmq", "connections to RabbitMQ", _parse_rabbitmq, lambda _: _CONNECTED_PROGRAMS),
-    Check("ceph", "Ceph's daemons", _parse_ceph, unhealthy_on_failure=frozenset({"ceph:connection"})),
-    Check("mongodb", "MongoDB's replicas", _parse_mongodb, unhealthy_on_failure=frozenset({_MONGODB_MEMBER})),
+    Check("ceph", "Ceph daemons", _parse_ceph, unhealthy_on_failure=frozenset({"ceph:connection"})),
+    Check("mongodb", "MongoDB replicas", _parse_mongodb, unhealthy_on_failure=frozenset({_MONGODB_MEMBER})),
     Check("apis", "APIs", _parse_apis, lambda _: [str(_REQUEST_SECONDS), _API_TABLE]),
     Check("databases", "database credentials", _parse_probe_results, lambda _: DATABASE_PROGRAMS),
     Check("networks", "routers and DHCP servers", _parse_probe_results),
     Check("volumes", "volume backends", _parse_probe_results),
-    Check("galera", "Galera's members", _parse_galera, unhealthy_on_failure=frozenset({GALERA_ITEM})),
+    Check("galera", "Galera members", _parse_galera, unhealthy_on_failure=frozenset({GALERA_ITEM})),
 )

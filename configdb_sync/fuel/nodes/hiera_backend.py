@@ -1,6 +1,6 @@
 """Removes the Hiera backend from nodes, using the same Ruby code as the ``configdb_hiera_off`` task (U15).
 
-The code is sent with the command, so it works with any version of the plugin on the node, or with none.
+The code is sent with the command, so the removal does not depend on the plugin being installed on the node.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _LOCAL_TIMEOUT_SECONDS = 60
 
 @dataclass(frozen=True)
 class RemovalRequest:
-    """The options of a removal. ``explicit_nodes`` means that the user selected the nodes by name."""
+    """Options for removing the Hiera backend. ``explicit_nodes`` means that the user selected the nodes by name."""
 
     environment: int
     explicit_nodes: bool
@@ -47,17 +47,18 @@ class RemovalRequest:
 
     @property
     def arguments(self) -> tuple[str, str, str]:
-        """The arguments of the Ruby program that follow the root directory."""
+        """The arguments to pass to the Ruby program after the root directory."""
         return str(self.environment), "yes" if self.explicit_nodes else "no", "dry-run" if self.dry_run else "remove"
 
 
 @dataclass(frozen=True)
 class RemovalResult:
-    """The result for one node.
+    """The result of removing the Hiera backend from one node.
 
-    ``paths`` are the backend's files, which have been removed unless this was a dry run. ``operator_config`` is the
-    path of a settings file that the operator wrote, which is kept. ``other_environment`` is set if the node was skipped
-    because it belongs to that environment.
+    Attributes:
+        paths: The backend files that were removed, or that a dry run would remove.
+        operator_config: The path of a settings file that was kept because the operator wrote it.
+        other_environment: If the node was skipped because it belongs to another environment, that environment's ID.
     """
 
     node_id: str
@@ -140,7 +141,7 @@ def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalR
         return RemovalResult(node_id, paths, report.operator_config and escape_name(report.operator_config))
     if environment is None:
         return NodeError(
-            f"the node has the backend ({', '.join(paths)}), but its environment is unknown",
+            f"the Hiera backend is installed ({', '.join(paths)}), but the node's environment is unknown",
             hint=f'select the node explicitly with `node="{node_id}"`',
             node=node_id,
         )

@@ -51,19 +51,24 @@ MASTER_IDENTITY = "master"
 """The Fuel Master's identity on the bus. It is never treated as a node."""
 
 _FOLLOW_UP_BATCH_SIZE = 8
-"""How many nodes that need follow-up commands are read at a time. Their files are held in memory meanwhile."""
+"""The number of nodes to run follow-up read commands on at a time. Their files are held in memory until done."""
 
 _FollowUps = dict[str, tuple[RemoteNodeReader, str]]
-"""The readers that need another command, and that command, by node ID."""
+"""Maps the ID of each partially read node to its ``RemoteNodeReader`` and the next command to run."""
 
 
 class MCollectiveNodes:
     """A ``Nodes`` implementation for the nodes on the message bus.
 
-    ``env`` and ``writable`` are as for ``DirectoryNodes``. ``timeout`` limits, in seconds, both the wait for a node's
-    reply and the command on the node. ``list_ids`` waits ``discovery_timeout`` seconds, or until all ``expected_ids``
-    have replied, and pings once more with a longer timeout if any of ``awaited_ids`` is missing. ``root`` is prepended
-    to all paths on nodes, for tests. ``generate_token`` returns eight random hex digits.
+    Args:
+        env: The environment ID.
+        writable: The paths that may be written.
+        timeout: The time limit, in seconds, both for a command on a node and for the node's reply.
+        discovery_timeout: How many seconds ``list_ids`` waits for nodes to reply.
+        expected_ids: Discovery ends early once all of these nodes have replied.
+        awaited_ids: If any of these nodes does not reply, discovery is repeated once with a longer timeout.
+        root: A prefix for all paths on the nodes, used in tests.
+        generate_token: A function that returns eight random hex digits.
     """
 
     def __init__(
@@ -93,7 +98,7 @@ class MCollectiveNodes:
 
     @property
     def location(self) -> str:
-        """A constant, because a master has only one bus regardless of the broker's address."""
+        """The fixed location name for the bus. It omits the broker's address, because a master has only one bus."""
         return BUS_LOCATION
 
     def list_ids(self) -> Sequence[str]:
@@ -114,7 +119,7 @@ class MCollectiveNodes:
         if not node_ids:
             raise BusError(
                 f"no node responded on the bus within {self._discovery_timeout:g} s",
-                hint="check that the nodes are up and run mcollective with the master's pre-shared key (psk)",
+                hint="check that the nodes are up, and that mcollective on them uses the master's pre-shared key (psk)",
                 phase="discovery",
             )
         return sorted(node_ids, key=natural_sort_key)
@@ -178,7 +183,10 @@ class MCollectiveNodes:
 def _advance_reader(
     reader: RemoteNodeReader, output: CommandOutput | NodeError, follow_ups: _FollowUps
 ) -> Iterator[NodeSnapshot | NodeError]:
-    """Yield a node's snapshot or error if it is finished. Otherwise add its next command to ``follow_ups``."""
+    """Pass command output to ``reader``, and yield the node's snapshot or error if the read is complete.
+
+    If the read is not complete, add the next command to ``follow_ups`` instead.
+    """
     next_step = output if isinstance(output, NodeError) else reader.feed(output)
     if isinstance(next_step, str):
         follow_ups[reader.node_id] = (reader, next_step)
@@ -188,7 +196,7 @@ def _advance_reader(
 
 @contextlib.contextmanager
 def _translate_bus_errors(action: str) -> Iterator[None]:
-    """Convert a ``BusError`` into a ``NodeFileError``, so that the run continues with the other files."""
+    """Convert a ``BusError`` into a ``NodeFileError``, so that the sync continues with the other files."""
     try:
         yield
     except BusError as error:
@@ -202,7 +210,7 @@ _ABORTED_STATUS = 1
 
 @dataclass(frozen=True)
 class NodeCheck:
-    """The health of one node. ``clock_offset`` is how many seconds its clock is ahead of ours."""
+    """The result of checking one node. ``clock_offset`` is how many seconds it is ahead of the local clock."""
 
     node_id: str
     file_count: int = 0

@@ -16,7 +16,7 @@ from functools import cached_property
 from configdb_sync.basics.common.jsonvalues import Json, dumps, hash_value
 from configdb_sync.errors import ConfigDBSyncError, NodeError, NodeFileError
 from configdb_sync.fuel.nailgun.client import NODES_PER_REQUEST, NailgunClient
-from configdb_sync.fuel.nailgun.node_list import Roster
+from configdb_sync.fuel.nailgun.node_list import NailgunNodeList
 from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION, NodeFile, NodeSnapshot
 
 ASTUTE_FILE = "astute.yaml"
@@ -28,13 +28,13 @@ NodeData = Mapping[str, Json]
 class NailgunNodes:
     """A ``Nodes`` implementation backed by Nailgun's deployment data.
 
-    It includes every node in ``roster`` that is not being deleted, even offline ones. Values that are equal on several
-    nodes are stored once.
+    It includes every node in ``node_list`` that is not being deleted, even if the node is offline. Values that are
+    equal on several nodes are stored only once.
     """
 
-    def __init__(self, client: NailgunClient, roster: Roster) -> None:
+    def __init__(self, client: NailgunClient, node_list: NailgunNodeList) -> None:
         self._client = client
-        self.roster = roster
+        self.node_list = node_list
         self._lock = threading.Lock()
         self._has_failed = False
         self._requested_ids: set[str] = set()
@@ -43,15 +43,17 @@ class NailgunNodes:
 
     @property
     def location(self) -> str:
-        """A constant without Nailgun's URL, so that stored runs still match after the URL changes."""
+        """The fixed location name for Nailgun. It omits the URL, so that stored runs still match if it changes."""
         return NAILGUN_LOCATION
 
     def list_ids(self) -> Sequence[str]:
         """Return the node IDs in numeric order. Raises ``NodeError`` if there are none."""
-        node_ids = [node.uid for node in self.roster.nodes if not node.pending_deletion and node.status != "removing"]
+        node_ids = [
+            node.uid for node in self.node_list.nodes if not node.pending_deletion and node.status != "removing"
+        ]
         if not node_ids:
             raise NodeError(
-                f"environment {self.roster.environment} of Nailgun {self.roster.url} has no nodes",
+                f"environment {self.node_list.environment} of Nailgun {self.node_list.url} has no nodes",
                 hint="add nodes to the environment first",
             )
         return node_ids
@@ -65,16 +67,20 @@ class NailgunNodes:
         return self._data_by_node
 
     def find_data(self, node_id: str) -> list[NodeData] | None:
-        """Return a list with the node's data, an empty one if Nailgun has none, or None if it fails. Thread-safe.
+        """Look up a node's deployment data. This method is thread-safe.
 
-        Nailgun computes the data for each request, so only the batch with this node is fetched.
+        Nailgun recomputes the data for every request, so only the batch that contains this node is fetched.
+
+        Returns:
+            A one-element list with the data, an empty list if Nailgun has no data for the node, or None if a request to
+                Nailgun has failed.
         """
         with self._lock:
             try:
                 if not self._has_failed and node_id not in self._requested_ids and node_id in (ids := self.list_ids()):
                     self._fetch_batch(ids, ids.index(node_id) // NODES_PER_REQUEST * NODES_PER_REQUEST)
             except ConfigDBSyncError as error:
-                _LOG.warning("cannot ask Nailgun which values are Fuel's own: %s", error)
+                _LOG.warning("cannot fetch the base values (without overrides) from Nailgun: %s", error)
                 self._has_failed = True
             if node_id in self._data_by_node:
                 return [self._data_by_node[node_id]]
@@ -83,7 +89,7 @@ class NailgunNodes:
     def _fetch_batch(self, node_ids: Sequence[str], start: int) -> None:
         batch_ids = node_ids[start : start + NODES_PER_REQUEST]
         self._requested_ids.update(batch_ids)
-        for node_id, values in self._client.get_deployment_data(self.roster.environment, batch_ids).items():
+        for node_id, values in self._client.get_deployment_data(self.node_list.environment, batch_ids).items():
             self._data_by_node[node_id] = {
                 key: self._values_by_hash.setdefault(hash_value(value), value) for key, value in values.items()
             }

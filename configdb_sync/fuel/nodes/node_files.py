@@ -27,7 +27,7 @@ HIERA_YAML_PATHS = ("/etc/puppetlabs/puppet/hiera.yaml", "/etc/puppet/hiera.yaml
 """The possible locations of a node's ``hiera.yaml``, in order of precedence. It is never written."""
 
 MAX_HIERA_YAML_BYTES = 64 << 10
-"""A larger ``hiera.yaml`` is ignored."""
+"""The maximum size of ``hiera.yaml``. A larger file is ignored."""
 
 NEW_FILE_MODE = 0o640
 """The mode of new files. They may contain passwords, so this is the stricter of the two modes that Fuel uses."""
@@ -41,11 +41,14 @@ _UNPRINTABLE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 @dataclass(frozen=True)
 class ReadLimits:
-    """Limits on reading one node. Anything that exceeds them is reported as an error instead of being loaded.
+    """Limits on reading one node. Data that exceeds a limit is reported as an error instead of being loaded.
 
-    ``entries`` and ``depth`` apply to the Hiera directory, where Fuel has a few dozen entries in two levels. Three
-    limits apply only to MCollective: ``stream_bytes`` is the decompressed size of one reply, ``attempts`` is how often
-    to read a file that keeps changing, and ``requests`` is the number of commands.
+    Attributes:
+        stream_bytes: The maximum decompressed size of one reply (MCollective only).
+        entries: The maximum number of entries below the Hiera directory. Fuel creates a few dozen.
+        depth: The maximum nesting depth of the Hiera directory. Fuel uses two levels.
+        attempts: How many times to read a file that keeps changing (MCollective only).
+        requests: The maximum number of commands (MCollective only).
     """
 
     file_bytes: int = 32 << 20
@@ -76,13 +79,17 @@ class NodeFile:
 
 @dataclass(frozen=True)
 class NodeSnapshot:
-    """The files read from one node, and the errors for those that could not be read, both by path.
+    """The result of reading one node's files.
 
-    A key of ``errors`` that ends in ``/`` is a directory that could not be listed, so files below it must not be
-    assumed missing. Keys of ``errors`` are escaped with ``escape_name``. No path is in both mappings.
-
-    ``hiera_yaml`` is the content of the node's ``hiera.yaml``, or None if it is missing or unreadable, which is not an
-    error. ``option_types`` are the resource types of the services' files that it has; see ``OPTION_PATHS``.
+    Attributes:
+        files: The files that were read, by path.
+        errors: The errors for the paths that could not be read. The keys are escaped with ``escape_name`` and never
+            also appear in ``files``. A key that ends in ``/`` is a directory that could not be listed, so do not assume
+            that the files below it are missing.
+        hiera_yaml: The content of the node's ``hiera.yaml``, or None if the file is missing or unreadable, which is not
+            an error.
+        option_types: The resource types, such as ``nova_config``, of the service configuration files that exist on the
+            node. See ``OPTION_PATHS``.
     """
 
     node_id: str
@@ -100,7 +107,7 @@ class NodeSnapshot:
 
 @dataclass(frozen=True)
 class SkippedNode(NodeSnapshot):
-    """A node that this run skips. That is not an error; ``reason`` explains it to the user."""
+    """A node that the sync skips without an error. ``reason`` is the explanation that is shown to the user."""
 
     reason: str
     fqdn: str | None
@@ -118,7 +125,7 @@ class Nodes(Protocol):
 
     @property
     def location(self) -> str:
-        """A description of where the nodes are that is stable between runs, such as ``directory:/srv/trees``."""
+        """A string that identifies the node source across sync runs, such as ``directory:/srv/trees``."""
 
     def list_ids(self) -> Sequence[str]:
         """Return the IDs of all nodes in a stable order.
@@ -141,7 +148,7 @@ class Nodes(Protocol):
         """
 
     def remove(self, node_id: str, expected: NodeFile) -> None:
-        """Remove a file that an earlier run created. Raises the same errors as ``write``."""
+        """Remove a file that an earlier sync created. Raises the same errors as ``write``."""
 
 
 @functools.lru_cache(maxsize=1024)
@@ -169,12 +176,15 @@ def _escape_char(char: str) -> str:
 
 
 def format_copy_path(file: NodeFile) -> str:
-    """Return the path for a copy of a broken file. It depends on the content, and neither Hiera nor a sync reads it."""
+    """Return the backup path for a broken file.
+
+    The name ends with a hash of the content instead of ``.yaml``, so neither Hiera nor a sync reads the backup.
+    """
     return f"{file.path}.broken-{file.sha256[:12]}"
 
 
 def check_path(path: str) -> None:
-    """Raise ``NodeFileError`` unless ``path`` is a valid relative path for a settings file or its copy."""
+    """Raise ``NodeFileError`` unless ``path`` is a valid relative path for a settings file or its backup."""
     components = path.split("/")
     if (
         not is_printable_name(path)
@@ -191,16 +201,17 @@ def check_removable(file: NodeFile) -> None:
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
-    """Return an error for each extra path to the same file, because a file can belong to only one data source.
+    """Return an error for each path that resolves to the same file as another path.
 
-    The path without symlinks wins, or else the first in sort order.
+    A file can belong to only one data source, so only one of its paths is accepted. The path without symlinks is
+    preferred. Otherwise, the first path in sort order is accepted.
     """
     path_by_target: dict[str, str] = {}
     for path, file in sorted(files.items()):
         if file.target == f"{HIERA_DIR}/{path}" or file.target not in path_by_target:
             path_by_target[file.target] = path
     return {
-        path: NodeFileError(f"the path resolves to the same file as {path_by_target[file.target]}, {file.target}")
+        path: NodeFileError(f"the path resolves to the same file as {path_by_target[file.target]} ({file.target})")
         for path, file in files.items()
         if path_by_target[file.target] != path
     }
@@ -213,11 +224,11 @@ def build_node_file(path: str, target: str, content: bytes, file_stat: os.stat_r
 
 
 ERRNO_HINTS = {
-    errno.EROFS: "copy the trees to a writable file system",
-    errno.EACCES: "run as root or as the owner of the tree",
-    errno.EPERM: "run as root or as the owner of the tree, and check for an immutable flag with lsattr",
-    errno.ENOSPC: "free space on the file system that holds the file",
-    errno.EDQUOT: "raise the quota or free space",
+    errno.EROFS: "copy the node directories to a writable file system",
+    errno.EACCES: "run as root or as the owner of the node directory",
+    errno.EPERM: "run as root or as the owner of the node directory, and check for an immutable flag with lsattr",
+    errno.ENOSPC: "free up space on the file system that holds the file",
+    errno.EDQUOT: "raise the quota, or free up space",
     errno.ELOOP: "check for a symlink loop, or for a directory that was just replaced by a symlink",
     errno.ENOTDIR: "a component of the path is not a directory",
 }
@@ -269,7 +280,7 @@ def build_already_exists_error() -> FileChangedError:
 def build_hard_link_error(link_count: int) -> NodeFileError:
     """Return the error for a file with several hard links."""
     return NodeFileError(
-        f"the file has {link_count} hard links, which replacing the file would break",
+        f"the file has {link_count} hard links, and replacing it would break them",
         hint="break the link yourself: copy the file, then move the copy over it",
     )
 
@@ -280,10 +291,11 @@ def build_dangling_link_error(target: str) -> NodeFileError:
 
 
 def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeError:
-    """Return the error for a node without ``/etc/hiera``, given the content of its ``hiera.yaml``, if any.
+    """Return the error for a node that has no ``/etc/hiera`` directory.
 
-    Fuel creates the directory and points ``hiera.yaml`` at it before any task of the plugin runs. If neither has
-    happened, the error is a ``NotDeployedError``. The ``hiera.yaml`` of Hiera's own package names another directory.
+    ``hiera_yaml`` is the content of the node's ``hiera.yaml``, if any. Before any plugin task runs, Fuel creates
+    ``/etc/hiera`` and changes ``hiera.yaml`` to point to it instead of the package default. If ``hiera.yaml`` does not
+    point there yet, the node has not been deployed, and the error is a ``NotDeployedError``.
     """
     is_configured = re.search(rf"datadir\W+{HIERA_DIR}\b".encode(), hiera_yaml or b"")
     error_type = NodeError if is_configured else NotDeployedError

@@ -1,4 +1,7 @@
-"""The input and the output of ``describe_options.py``, which asks an installed service about options (U38)."""
+"""Requests and replies for ``describe_options.py``, which looks up option definitions on a node (U38).
+
+An option is identified by a Puppet resource type, such as ``nova_config``, and a title, such as ``DEFAULT/debug``.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,12 @@ from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.remote.programs import parse_reply
 
 
-class OptionQuestion(NamedTuple):
-    """An option, and the text of each line that it should get, if any. The texts may be secret."""
+class OptionQuery(NamedTuple):
+    """A service option to look up, optionally with proposed values to validate.
+
+    ``texts`` contains one value for each line that would be written to the configuration file. The values may be
+    secret.
+    """
 
     resource_type: str
     title: str
@@ -21,23 +28,24 @@ class OptionQuestion(NamedTuple):
 
     @property
     def name(self) -> tuple[str, str]:
-        """The option, without its value."""
+        """The resource type and title that identify the option."""
         return self.resource_type, self.title
 
 
 class OptionDescription(msgspec.Struct, frozen=True):
-    """What a service says about an option and a value.
+    """An option's definition in the installed service, and the result of validating a proposed value.
 
     Attributes:
-        titles: The current ``SECTION/OPTION``, and then the deprecated ones. Empty if the option is not declared.
-        default: The lines that would set the default. Empty if there is none.
-        is_repeatable: The service reads all of the option's lines, and not just the last.
-        is_unknown: It is not declared, nor in a section whose name the operator chooses.
-        suggestion: The title that was probably meant.
-        is_rejected: The option's type does not accept the value.
-        has_unknown_reference: A ``$`` in the value is followed by a name that no option has.
-        failed_entry_points: The lists of options that could not be imported.
-        scope: Whether Cinder reads it from each backend's section, from ``DEFAULT``, or from both. None if unknown.
+        titles: The current ``SECTION/OPTION`` name, followed by the deprecated names. Empty if the service does not
+            declare the option.
+        default: The default value, as one string per configuration line. Empty if there is no default.
+        is_repeatable: Whether the service uses every line that sets the option, rather than only the last line.
+        is_unknown: Whether the option is undeclared. This is false in sections with operator-defined names.
+        suggestion: For an unknown option, the name that was probably intended.
+        is_rejected: Whether the proposed value is invalid for the option's type.
+        has_unknown_reference: Whether the value contains a ``$name`` reference to an option that does not exist.
+        failed_entry_points: The oslo.config entry points that could not be imported.
+        scope: Where Cinder reads the option: in each backend's section, in ``DEFAULT``, or in both. None if unknown.
     """
 
     titles: tuple[str, ...] = ()
@@ -54,11 +62,14 @@ class OptionDescription(msgspec.Struct, frozen=True):
     scope: Literal["backend", "default", "both"] | None = None
 
 
-OptionDescriptions: TypeAlias = Mapping[OptionQuestion, OptionDescription | NodeError]
+OptionDescriptions: TypeAlias = Mapping[OptionQuery, OptionDescription | NodeError]
 
 
 class RejectedLine(msgspec.Struct, frozen=True):
-    """A line that its service cannot read (U40). ``number`` counts from 1, and ``fault`` is a predicate."""
+    """A configuration file line with a value that the service would reject (U40).
+
+    ``number`` is the line number, starting at 1. ``fault`` describes the problem, as in ``is not a valid Integer``.
+    """
 
     path: str
     number: int
@@ -66,30 +77,30 @@ class RejectedLine(msgspec.Struct, frozen=True):
     fault: str
 
 
-def _group_by_type(questions: Sequence[OptionQuestion]) -> dict[str, list[OptionQuestion]]:
-    groups: dict[str, list[OptionQuestion]] = {}
-    for question in questions:
-        groups.setdefault(question.resource_type, []).append(question)
+def _group_by_type(queries: Sequence[OptionQuery]) -> dict[str, list[OptionQuery]]:
+    groups: dict[str, list[OptionQuery]] = {}
+    for query in queries:
+        groups.setdefault(query.resource_type, []).append(query)
     return groups
 
 
-def build_question_upload(questions: Sequence[OptionQuestion]) -> dict[str, list[tuple[str, tuple[str, ...]]]]:
-    """Return the titles and the values for the action ``describe``, by resource type."""
-    return {name: [(title, texts) for _, title, texts in group] for name, group in _group_by_type(questions).items()}
+def build_describe_upload(queries: Sequence[OptionQuery]) -> dict[str, list[tuple[str, tuple[str, ...]]]]:
+    """Return the data to upload for the ``describe`` action: option titles and values, by resource type."""
+    return {name: [(title, texts) for _, title, texts in group] for name, group in _group_by_type(queries).items()}
 
 
-def build_describe_requests(questions: Sequence[OptionQuestion]) -> list[dict[str, str]]:
-    """Return one request for each file. They contain no value."""
+def build_describe_requests(queries: Sequence[OptionQuery]) -> list[dict[str, str]]:
+    """Return one ``describe`` request per configuration file. The requests do not contain option values."""
     return [
         {"type": name, "project": OPTION_FILES[name].project, "path": OPTION_FILES[name].path}
-        for name in _group_by_type(questions)
+        for name in _group_by_type(queries)
     ]
 
 
-def parse_descriptions(questions: Sequence[OptionQuestion], lines: Sequence[str]) -> OptionDescriptions:
+def parse_descriptions(queries: Sequence[OptionQuery], lines: Sequence[str]) -> OptionDescriptions:
     """Parse the replies to ``build_describe_requests``. Raises ``ValueError``."""
-    descriptions: dict[OptionQuestion, OptionDescription | NodeError] = {}
-    for group, line in zip(_group_by_type(questions).values(), lines, strict=True):
+    descriptions: dict[OptionQuery, OptionDescription | NodeError] = {}
+    for group, line in zip(_group_by_type(queries).values(), lines, strict=True):
         reply = parse_reply(line, list[OptionDescription])
         descriptions.update(zip(group, [reply] * len(group) if isinstance(reply, NodeError) else reply, strict=True))
     return descriptions

@@ -1,7 +1,12 @@
-"""Find out what the nodes' daemons read for some options, and what their services say about them (U38, U40).
+"""Look up the current values and the definitions of service options on the nodes (U38, U40).
 
-``OptionFacts`` has the one rule for which line counts. It is that of oslo.config: the daemon's last file that has the
-option under any of its names, and there its newest name.
+An option belongs to a *target file*, such as ``nova.conf`` for ``nova_config``, but a daemon may read other
+configuration files too. In this module, a *reader* is a running daemon that reads the target file, and a *title* is an
+option name in ``SECTION/OPTION`` form.
+
+``OptionFacts`` determines the effective value in the same way as oslo.config. Of the daemon's files that set the
+option, the last file takes precedence. Within that file, the current option name takes precedence over deprecated
+names.
 """
 
 from __future__ import annotations
@@ -17,7 +22,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.hiera.option_consumers import list_unaffected_programs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionOrigin
 from configdb_sync.errors import ConfigDBSyncError, NodeError
-from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuestion
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuery
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, ServiceFile, group_titles
 
 if TYPE_CHECKING:
@@ -25,21 +30,21 @@ if TYPE_CHECKING:
 
 OptionT = TypeVar("OptionT", bound=OptionName)
 
-OptionQuestions: TypeAlias = Mapping[str, Sequence[OptionQuestion]]
-"""By node ID."""
+OptionQueries: TypeAlias = Mapping[str, Sequence[OptionQuery]]
+"""The options to look up, by node ID."""
 
 
 PlannedLines: TypeAlias = Mapping[tuple[str, str], tuple[str, ...]]
-"""The texts that are about to be written on a node, by path and title."""
+"""The option values that are about to be written on a node, keyed by file path and option title."""
 
-ENABLED_BACKENDS = OptionQuestion("cinder_config", "DEFAULT/enabled_backends")
-"""It is read along with any other option of its file, because it decides which sections count."""
+ENABLED_BACKENDS = OptionQuery("cinder_config", "DEFAULT/enabled_backends")
+"""Cinder's list of backends. It is read with every Cinder option, because it determines which sections are used."""
 
 _NO_CHANGES: PlannedLines = MappingProxyType({})
 
 
 class OptionLines(NamedTuple):
-    """The lines that one file has for an option under one of its titles. The texts may be secret."""
+    """The values that one file assigns to one option name. ``texts`` has one value per line and may be secret."""
 
     path: str
     title: str
@@ -48,13 +53,14 @@ class OptionLines(NamedTuple):
 
 @dataclass(frozen=True)
 class OptionFacts:
-    """What is known about the option ``title`` on one node.
+    """The current values and the definition of a service option on one node.
 
     Attributes:
-        file: The option's file, without the daemons that are known not to use the option. It is None if the node was
-            not asked, has not replied, or ``lacks_file``.
-        problem: Why the node or its service could not be asked.
-        lacks_file: The node has replied that it does not have the file.
+        title: The option name in ``SECTION/OPTION`` form.
+        file: The option's target file, such as ``nova.conf``. Its list of daemons omits those that are known not to use
+            the option. None if the node was not queried, did not reply, or does not have the file.
+        problem: The reason why the node or the service could not be queried.
+        lacks_file: Whether the node reported that the file does not exist.
     """
 
     title: str = ""
@@ -65,35 +71,41 @@ class OptionFacts:
 
     @property
     def titles(self) -> list[str]:
-        """The option's names, the preferred one first."""
+        """All names of the option, starting with the preferred name."""
         return list(dict.fromkeys([*filter(str.isprintable, self.description.titles), self.title]))
 
     @property
     def lines(self) -> dict[str, tuple[str, ...]]:
-        """The texts in the named file under each of the ``titles`` that it has."""
+        """The option's values in the target file, keyed by the current or deprecated name that sets them."""
         return {lines.title: lines.texts for lines in self.list_lines(None)}
 
     @property
     def texts(self) -> tuple[str, ...]:
-        """The texts in the named file under ``title``."""
+        """The values that the target file assigns to ``title``, ignoring the option's other names."""
         return self.lines.get(self.title, ())
 
     @property
     def original(self) -> tuple[str, ...] | None:
-        """The ``texts`` before a direct batch first changed them, or None if the node has not kept those."""
+        """The option's values before a rollout first edited them, or None if the node has no backup of them."""
         return self.file.originals.get(self.title) if self.file else None
 
     @property
     def readers(self) -> tuple[Daemon, ...]:
-        """The running daemons that read the named file, and may use the option."""
+        """The running daemons that read the target file and may use the option."""
         return self.file.readers if self.file else ()
 
     def list_lines(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
-        """Return the option's lines in a daemon's files, or for None in the named file. Those that win come first."""
+        """Return the lines that set the option in a daemon's configuration files, highest precedence first.
+
+        If ``reader`` is None, only the option's target file is searched.
+        """
         return [lines for lines in self._iter_places(reader, planned) if lines.texts]
 
-    def find_winner(self, reader: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
-        """Return the lines that a daemon reads whatever the named file has under ``title``, if there are any."""
+    def find_shadowing_lines(self, reader: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
+        """Return the lines that shadow the target file's value for a daemon, or None if it is not shadowed.
+
+        A value can be shadowed by a file that the daemon reads later, or by a newer name of the same option.
+        """
         for lines in () if self.description.is_repeatable else self._iter_places(reader, planned):
             if self.file and (lines.path, lines.title) == (self.file.own.path, self.title):
                 break
@@ -108,13 +120,16 @@ class OptionFacts:
 
     @property
     def common_reader(self) -> Daemon | None:
-        """A daemon that has the value of all others. If they differ, or none runs, the named file stands for them."""
+        """A representative daemon, if all running daemons read the same value for the option.
+
+        This is None if the values differ or no daemon is running. The value in the target file is then used instead.
+        """
         values = [self.find_value(reader) for reader in self.readers]
         return self.readers[0] if values and values.count(values[0]) == len(values) else None
 
     @property
     def origin(self) -> OptionOrigin:
-        """Where ``value`` is from."""
+        """The source of ``value``: ``file``, ``default``, ``absent`` or ``unknown``."""
         if self.list_lines(self.common_reader):
             return "file"
         if self.problem and not self.lacks_file:
@@ -127,7 +142,11 @@ class OptionFacts:
         return ABSENT if self.origin == "unknown" else self.find_value(self.common_reader)
 
     def find_value(self, reader: Daemon | None) -> JsonOrAbsent:
-        """Return the unmasked value of ``list_lines``, or else the default. Lines that all count give a list."""
+        """Return the unmasked option value that a daemon reads, or the default if the option is not set.
+
+        If ``reader`` is None, only the target file is considered. If several lines apply, as with a repeatable option,
+        the result is a list.
+        """
         places = self.list_lines(reader)
         if not places:
             return parse_texts(self.description.default) if self.description.titles else ABSENT
@@ -136,18 +155,21 @@ class OptionFacts:
         return parse_texts(places[0].texts[-1:] if self.description.titles else places[0].texts)
 
 
-Survey: TypeAlias = dict[str, dict[OptionQuestion, OptionFacts]]
-"""By node ID."""
+OptionInspection: TypeAlias = dict[str, dict[OptionQuery, OptionFacts]]
+"""The results of inspecting service options, keyed by node ID and then by option query."""
 
 
 def parse_texts(texts: Sequence[str]) -> Json:
-    """Return the value of an option's lines: None for none, and a list for several."""
+    """Parse the values from an option's lines. Return None for no lines, one value for one line, or else a list."""
     values = list(map(_parse_text, texts))
     return values if len(values) > 1 else next(iter(values), None)
 
 
 def _parse_text(text: str) -> Json:
-    """Return a boolean or a number if Puppet would write it as this very text, and otherwise the text."""
+    """Convert a string to a boolean or a number if Puppet would write the result back as the same string.
+
+    Any other string is returned unchanged.
+    """
     if text in {"True", "False"}:
         return text == "True"
     if re.fullmatch(r"-?\d{1,15}(\.\d+)?", text):
@@ -156,46 +178,54 @@ def _parse_text(text: str) -> Json:
     return text
 
 
-def build_failed_survey(questions: OptionQuestions, problem: str) -> Survey:
-    """Return the result for nodes that cannot be asked."""
+def build_failed_inspection(queries: OptionQueries, problem: str) -> OptionInspection:
+    """Return inspection results that report ``problem`` for every option, for nodes that cannot be queried."""
     return {
-        node_id: dict.fromkeys(node_questions, OptionFacts(problem=problem))
-        for node_id, node_questions in questions.items()
+        node_id: dict.fromkeys(node_queries, OptionFacts(problem=problem)) for node_id, node_queries in queries.items()
     }
 
 
 @dataclass(frozen=True)
-class OptionSurveyor:
-    """Asks the nodes about options. A service needs seconds to list its options, so their names are remembered."""
+class OptionInspector:
+    """Looks up service options on the nodes.
+
+    Option definitions are cached, because loading them from a service takes several seconds.
+    """
 
     services: NodeServices
     _descriptions: dict[OptionName, OptionDescription] = field(default_factory=dict, init=False, repr=False)
 
-    def survey(self, questions: OptionQuestions, roles: Mapping[str, Collection[str]]) -> Survey:
-        """Read every node's files, and ask the service on one node per file and set of roles. Failures become facts.
+    def inspect_options(self, queries: OptionQueries, roles: Mapping[str, Collection[str]]) -> OptionInspection:
+        """Return the current values and the definitions of options on the nodes.
 
-        The files come first. That is quick, and shows which nodes respond and have the service.
+        The configuration files are read first, on every node. This is fast, and shows which nodes respond and have the
+        service installed. The definitions are then loaded from only one node for each combination of file and roles.
+
+        Errors are reported in ``OptionFacts.problem`` instead of being raised.
         """
         try:
-            return self._add_descriptions(self._read(questions), roles, lambda _question, _facts: True)
+            return self._add_descriptions(self._read(queries), roles, lambda _query, _facts: True)
         except ConfigDBSyncError as error:
-            return build_failed_survey(questions, error.message)
+            return build_failed_inspection(queries, error.message)
 
-    def inspect(self, options: Mapping[str, Collection[OptionT]]) -> dict[str, dict[OptionT, OptionFacts] | NodeError]:
-        """Return the facts of the options whose files exist, by node ID. Raises ``BusError``.
+    def read_options(
+        self, options: Mapping[str, Collection[OptionT]]
+    ) -> dict[str, dict[OptionT, OptionFacts] | NodeError]:
+        """Return the current option values by node ID, omitting options whose configuration file does not exist.
 
-        This is one request per node. A service is asked only if another of a daemon's files has an option too, because
-        whether that replaces the line or adds to it depends on the option's type.
+        This normally takes one request per node. An option's definition is loaded only if another of the daemon's files
+        also sets the option, because the option type determines whether the second value replaces or extends the first.
+        Raises ``BusError``.
         """
 
-        def is_in_doubt(question: OptionQuestion, facts: OptionFacts) -> bool:
-            return question.name not in self._descriptions and any(map(facts.find_winner, facts.readers))
+        def needs_description(query: OptionQuery, facts: OptionFacts) -> bool:
+            return query.name not in self._descriptions and any(map(facts.find_shadowing_lines, facts.readers))
 
-        questions = {node_id: [OptionQuestion(*name) for name in names] for node_id, names in options.items() if names}
-        survey = self._add_descriptions(self._read(questions), dict.fromkeys(questions, ()), is_in_doubt)
+        queries = {node_id: [OptionQuery(*name) for name in names] for node_id, names in options.items() if names}
+        inspection = self._add_descriptions(self._read(queries), dict.fromkeys(queries, ()), needs_description)
         results: dict[str, dict[OptionT, OptionFacts] | NodeError] = {}
-        for node_id, node_facts in survey.items():
-            facts_by_option = {name: node_facts[OptionQuestion(*name)] for name in options[node_id]}
+        for node_id, node_facts in inspection.items():
+            facts_by_option = {name: node_facts[OptionQuery(*name)] for name in options[node_id]}
             unread = [facts for facts in facts_by_option.values() if not (facts.file or facts.lacks_file)]
             if problems := [facts.problem or "" for facts in unread]:
                 results[node_id] = NodeError(problems[0], node=node_id)
@@ -203,77 +233,77 @@ class OptionSurveyor:
                 results[node_id] = {name: facts for name, facts in facts_by_option.items() if facts.file}
         return results
 
-    def _read(self, questions: OptionQuestions) -> Survey:
-        """Return what the files have for options, under each of the names that are known for them."""
+    def _read(self, queries: OptionQueries) -> OptionInspection:
+        """Read the options from the nodes' configuration files, under all of their known names."""
         no_description = OptionDescription()
-        survey = {
+        inspection = {
             node_id: {
-                question: OptionFacts(question.title, description=self._descriptions.get(question.name, no_description))
-                for question in node_questions
+                query: OptionFacts(query.title, description=self._descriptions.get(query.name, no_description))
+                for query in node_queries
             }
-            for node_id, node_questions in questions.items()
+            for node_id, node_queries in queries.items()
         }
-        return self._add_files(survey)
+        return self._add_files(inspection)
 
-    def _add_files(self, survey: Survey) -> Survey:
+    def _add_files(self, inspection: OptionInspection) -> OptionInspection:
         names = {
-            node_id: {(question.resource_type, title) for question, facts in entries.items() for title in facts.titles}
-            for node_id, entries in survey.items()
+            node_id: {(query.resource_type, title) for query, facts in entries.items() for title in facts.titles}
+            for node_id, entries in inspection.items()
         }
         for node_names in names.values():
             if any(resource_type == ENABLED_BACKENDS.resource_type for resource_type, _ in node_names):
                 node_names.add(ENABLED_BACKENDS.name)
-        result: Survey = {node_id: {} for node_id in survey}
-        replies = self.services.read_files({node_id: group_titles(names[node_id]) for node_id in survey})
+        result: OptionInspection = {node_id: {} for node_id in inspection}
+        replies = self.services.read_files({node_id: group_titles(names[node_id]) for node_id in inspection})
         for node_id, files in replies.items():
-            for question, facts in survey[node_id].items():
+            for query, facts in inspection[node_id].items():
                 if isinstance(files, NodeError):
-                    result[node_id][question] = replace(facts, file=None, problem=files.message)
-                elif file := files.get(question.resource_type):
-                    file = file.exclude_programs(list_unaffected_programs(*question.name))
-                    result[node_id][question] = replace(facts, file=file, problem=file.own.problem)
+                    result[node_id][query] = replace(facts, file=None, problem=files.message)
+                elif file := files.get(query.resource_type):
+                    file = file.exclude_programs(list_unaffected_programs(*query.name))
+                    result[node_id][query] = replace(facts, file=file, problem=file.own.problem)
                 else:
-                    problem = f"{OPTION_FILES[question.resource_type].path} does not exist"
-                    result[node_id][question] = OptionFacts(question.title, problem=problem, lacks_file=True)
+                    problem = f"{OPTION_FILES[query.resource_type].path} does not exist"
+                    result[node_id][query] = OptionFacts(query.title, problem=problem, lacks_file=True)
         return result
 
     def _add_descriptions(
         self,
-        survey: Survey,
+        inspection: OptionInspection,
         roles: Mapping[str, Collection[str]],
-        is_wanted: Callable[[OptionQuestion, OptionFacts], bool],
-    ) -> Survey:
-        def get_group(node_id: str, question: OptionQuestion) -> Hashable:
-            return question.resource_type, frozenset(role.removeprefix("primary-") for role in roles[node_id])
+        needs_description: Callable[[OptionQuery, OptionFacts], bool],
+    ) -> OptionInspection:
+        def get_group(node_id: str, query: OptionQuery) -> Hashable:
+            return query.resource_type, frozenset(role.removeprefix("primary-") for role in roles[node_id])
 
         pairs = [
-            (node_id, question)
-            for node_id, node_facts in survey.items()
-            for question, facts in node_facts.items()
+            (node_id, query)
+            for node_id, node_facts in inspection.items()
+            for query, facts in node_facts.items()
             if facts.problem is None
-            and not OPTION_FILES[question.resource_type].is_paste
-            and is_wanted(question, facts)
+            and not OPTION_FILES[query.resource_type].is_paste
+            and needs_description(query, facts)
         ]
-        asked_ids: dict[Hashable, str] = {}
-        questions: dict[str, set[OptionQuestion]] = defaultdict(set)
-        for node_id, question in pairs:
-            questions[asked_ids.setdefault(get_group(node_id, question), node_id)].add(question)
-        replies = self.services.describe_options({node_id: sorted(group) for node_id, group in questions.items()})
-        result = {node_id: dict(node_facts) for node_id, node_facts in survey.items()}
-        renamed: Survey = defaultdict(dict)
-        for node_id, question in pairs:
-            reply = replies[asked_ids[get_group(node_id, question)]]
-            description = reply if isinstance(reply, NodeError) else reply[question]
-            old_facts = survey[node_id][question]
+        queried_ids: dict[Hashable, str] = {}
+        queries: dict[str, set[OptionQuery]] = defaultdict(set)
+        for node_id, query in pairs:
+            queries[queried_ids.setdefault(get_group(node_id, query), node_id)].add(query)
+        replies = self.services.describe_options({node_id: sorted(group) for node_id, group in queries.items()})
+        result = {node_id: dict(node_facts) for node_id, node_facts in inspection.items()}
+        renamed: OptionInspection = defaultdict(dict)
+        for node_id, query in pairs:
+            reply = replies[queried_ids[get_group(node_id, query)]]
+            description = reply if isinstance(reply, NodeError) else reply[query]
+            old_facts = inspection[node_id][query]
             if isinstance(description, NodeError):
-                self._descriptions.setdefault(question.name, OptionDescription())
-                result[node_id][question] = replace(old_facts, problem=description.message)
+                self._descriptions.setdefault(query.name, OptionDescription())
+                result[node_id][query] = replace(old_facts, problem=description.message)
                 continue
-            self._descriptions[question.name] = description
-            result[node_id][question] = facts = replace(old_facts, description=description)
+            self._descriptions[query.name] = description
+            result[node_id][query] = facts = replace(old_facts, description=description)
             if facts.titles != old_facts.titles:
-                renamed[node_id][question] = facts
-        # The files may have an option under another of its names.
+                renamed[node_id][query] = facts
+        # Read the files again for options that turned out to have other names, which the files may be using.
         for node_id, node_facts in self._add_files(renamed).items():
             result[node_id] |= node_facts
         return result

@@ -1,6 +1,7 @@
-"""A Pacemaker cluster as one of its nodes sees it (U37). No I/O.
+"""Parse the state of a Pacemaker cluster, as reported by one of its nodes (U37).
 
-Only what Pacemaker 1.1.12 prints is required. Its status has neither fail counts nor bans.
+The parser requires only the fields that Pacemaker 1.1.12 prints. The status output of that version does not include
+fail counts or bans. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ _PROGRAMS = {"p_ceilometer-agent-central": "ceilometer-polling", "p_nova_compute
 
 @dataclass(frozen=True)
 class PacemakerResource:
-    """A primitive with all of its instances.
+    """A Pacemaker primitive with all of its instances.
 
     Attributes:
-        clone: The ID of its clone or master resource. It is empty if there is a single instance.
-        nodes: The nodes on which it is started and has not failed.
-        has_failed_here: Whether a failure on this node is on record. The resource may have recovered since.
+        clone: The ID of the enclosing clone or master resource, or an empty string for a single-instance resource.
+        nodes: The nodes on which the resource is started and has not failed.
+        has_failed_here: Whether Pacemaker has recorded a failure on this node. The resource may have recovered since.
     """
 
     primitive: str
@@ -35,25 +36,25 @@ class PacemakerResource:
 
     @property
     def program(self) -> str:
-        """The name of its daemon."""
+        """The name of the daemon that this resource runs."""
         return get_resource_program(self.primitive)
 
     @property
     def ids(self) -> set[str]:
-        """The IDs by which a constraint can refer to it."""
+        """The IDs that a constraint can use to refer to this resource."""
         return {self.primitive, self.clone or self.primitive}
 
 
 @dataclass(frozen=True)
 class PacemakerState:
-    """The state of the cluster.
+    """The state of a Pacemaker cluster, as reported by one node.
 
     Attributes:
         node: This node's name in Pacemaker.
         is_member: Whether this node is online, has quorum and is not in standby.
-        pids: The oldest process of each known program that runs on this node.
-        dependencies: Pairs of IDs, of which the second may stop when the first does.
-        bans: The constraint that keeps a resource off this node for good, by the resource's ID.
+        pids: Maps each known program that runs on this node to the ID of its oldest process.
+        dependencies: Pairs of resource IDs. Stopping the first resource may also stop the second.
+        bans: Maps each resource that is permanently banned from this node to the ID of the constraint that bans it.
     """
 
     node: str
@@ -64,11 +65,11 @@ class PacemakerState:
     bans: Mapping[str, str]
 
     def is_started(self, resource: PacemakerResource) -> bool:
-        """Return whether a clone runs on this node, or a single instance on any."""
+        """Return whether a resource is running. A clone must run on this node, and other resources on any node."""
         return self.node in resource.nodes if resource.clone else bool(resource.nodes)
 
     def find_dependent_programs(self, resource: PacemakerResource) -> set[str]:
-        """Return the programs that may stop if a resource stops, including its own."""
+        """Return the resource's program, and every other program that may stop when the resource stops."""
         ids = resource.ids
         while added := {then for first, then in self.dependencies if first in ids} - ids:
             ids = ids.union(added, *(other.ids for other in self.resources if other.ids & added))
@@ -85,7 +86,7 @@ def parse_cluster(lines: list[str]) -> PacemakerState:
     """Parse the output of ``health-pacemaker.sh``. Raises ``ValueError``."""
     text = "\n".join(lines)
     if not text.startswith("<cluster "):
-        raise ValueError("the document has a prolog")
+        raise ValueError("the document does not start with a <cluster> element")
     try:
         root = ET.fromstring(text)  # noqa: S314 - Without a prolog, it cannot declare entities.
     except ET.ParseError:
@@ -133,7 +134,7 @@ def _parse_resources(root: ET.Element, node: str, *, is_in_maintenance: bool) ->
 def _list_failed_primitives(root: ET.Element, node: str) -> Iterator[str]:
     for failure in root.iterfind("*/failures/failure"):
         operation = _OPERATION.fullmatch(failure.get("op_key", ""))
-        # Pacemaker probes every resource on every node, also where its daemon is not meant to be installed.
+        # Ignore failed probes. Pacemaker probes every resource on every node, even where the daemon is not installed.
         if operation and operation["action"] != _PROBE and failure.get("node") == node:
             yield operation["primitive"]
 
@@ -141,7 +142,8 @@ def _list_failed_primitives(root: ET.Element, node: str) -> Iterator[str]:
 def _parse_dependencies(root: ET.Element) -> Iterator[tuple[str, str]]:
     for tag, first, then in (("rsc_order", "first", "then"), ("rsc_colocation", "with-rsc", "rsc")):
         for constraint in root.iterfind(f"constraints/{tag}"):
-            # The direction within sets depends on several options, so a ring makes each member depend on all others.
+            # In a resource set, the direction of a dependency varies with several options. To be safe, link the members
+            # in a ring, so that each member depends on all the others.
             if members := [_get_name(member, "id") for member in constraint.iter("resource_ref")]:
                 yield from zip(members, [*members[1:], members[0]], strict=True)
             else:
@@ -153,7 +155,7 @@ def _list_nodes(instances: list[ET.Element]) -> frozenset[str]:
 
 
 def _get_name(element: ET.Element, attribute: str) -> str:
-    """Return an attribute that is safe in a message, a command and XML. Raises ``ValueError``."""
+    """Return an XML attribute. Raises ``ValueError`` if it is not safe to use in messages, commands and XML."""
     name = element.get(attribute, "")
     if not _NAME.fullmatch(name):
         raise ValueError("a name is malformed")

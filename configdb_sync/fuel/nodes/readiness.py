@@ -1,6 +1,7 @@
-"""The health items that say whether a running service can do its work (U43). No I/O.
+"""Definitions for the readiness checks, which verify that a running service actually works (U43).
 
-``remote/scripts/probes.py`` examines them on a node, and ``health`` parses its output.
+``remote/scripts/probes.py`` runs the checks on a node, and the ``health`` module parses the output into health items,
+such as ``api:glance-api``. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -10,21 +11,24 @@ from http import HTTPStatus
 from typing import NamedTuple
 
 GALERA_ITEM = "galera:synced"
-"""Healthy if the node's database is synced with the cluster, and is part of its primary component."""
+"""The health item for the node's Galera member, which must be synced and in the cluster's primary component."""
 
 HOSTING_AGENTS: Mapping[str, str] = {"dhcp": "neutron-dhcp-agent", "router": "neutron-l3-agent"}
-"""The program behind each kind of *hosted* item. Users create and delete those, and Neutron may move them."""
+"""The Neutron agents that host DHCP servers and routers, by the kind of health item.
+
+These items can disappear from a healthy node, because users can delete them and Neutron can move them.
+"""
 
 
 class ProbedApi(NamedTuple):
-    """An HTTP API that Fuel deploys.
+    """An HTTP API that Fuel deploys and the health checks probe.
 
     Attributes:
-        name: The end of its health item, as in ``api:glance-api``.
-        user: The service's user. Only a socket of that user or of root is taken for the API.
-        port: Its port behind HAProxy, which is fixed in Fuel's manifests.
-        path: A path that needs authentication.
-        rejection: The HTTP status with which a working API refuses made-up credentials.
+        name: The API's name in the health item, such as ``glance-api`` in ``api:glance-api``.
+        user: The system user of the service. A socket is probed only if it belongs to this user or to root.
+        port: The port that the API listens on behind HAProxy. It is hard-coded in Fuel's manifests.
+        path: A URL path that requires authentication.
+        rejection: The HTTP status that a working API returns for invalid credentials.
     """
 
     name: str
@@ -51,7 +55,7 @@ PROBED_APIS = (
     ProbedApi("murano-cfapi", "murano", 8083, "/v2/catalog"),
     ProbedApi("neutron-server", "neutron", 9696, "/v2.0/networks"),
     ProbedApi("nova-api", "nova", 8774, "/v2.1/0/servers"),
-    # This one knows no tokens. It misses the headers that Neutron's proxy would have added.
+    # The metadata API does not use tokens. It returns 400 because the Neutron proxy's headers are missing.
     ProbedApi("nova-metadata-api", "nova", 8775, "/latest/meta-data/", HTTPStatus.BAD_REQUEST),
     ProbedApi("placement_wsgi", "nova", 8778, "/placement/resource_providers"),
     # Depending on the release, Ceph's gateway is behind Apache, or has a web server of its own.
@@ -65,11 +69,14 @@ DATABASE_PROGRAMS = (
     *("cinder-api", "glance-api", "glance-glare", "glance-registry", "heat-engine"),
     *("ironic-api", "murano-api", "neutron-server", "nova-api", "sahara-api"),
 )
-"""The daemons whose database credentials are tried. Only Keystone needs its database to refuse a request."""
+"""The daemons whose database credentials are checked separately.
+
+The API probe does not cover these credentials, because only Keystone queries its database to reject a request.
+"""
 
 
 def get_item_kind(item: str) -> str:
-    """Return the start of a health item, such as ``api`` for ``api:glance-api``. It is empty for an init service."""
+    """Return the prefix of a health item, such as ``api`` for ``api:glance-api``. It is empty for an init service."""
     kind, separator, _ = item.partition(":")
     return kind if separator else ""
 

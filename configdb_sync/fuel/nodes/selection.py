@@ -1,7 +1,7 @@
-"""Selects the nodes that a run works on (U4, U14, F6).
+"""Selects the nodes to sync (U4, U14, F6).
 
-One message bus connects all of a master's nodes: those of every environment, spare ones, and ones that have an
-operating system but have never been deployed. Only the environment's deployed nodes have settings to sync.
+All of a master's nodes share one message bus, including nodes in other environments, spare nodes, and nodes that are
+provisioned but have never been deployed. Only the environment's deployed nodes have settings to sync.
 """
 
 from __future__ import annotations
@@ -12,34 +12,40 @@ from functools import cached_property
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import NodeError, NotDeployedError
-from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, Roster, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, NailgunNodeList, get_skip_reason
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
 
 
 def is_awaiting_deployment(outcome: NodeSnapshot | NodeError, status: str | None) -> bool:
     """Return whether a node has no settings because no deployment has included it yet.
 
-    ``outcome`` is what reading the node returned. ``status`` is its status in Nailgun, or None without Nailgun.
+    ``outcome`` is the result of reading the node. ``status`` is its status in Nailgun, or None without Nailgun.
     """
     if status in {DEPLOYING, READY}:
         return False
     if isinstance(outcome, NodeSnapshot):
-        # Without Nailgun, the mere existence of /etc/hiera is the sign that a deployment has reached the node.
+        # Without Nailgun, treat a node as deployed if /etc/hiera exists, even if the directory is empty.
         return status is not None and not outcome.files
     return isinstance(outcome, NotDeployedError)
 
 
 @dataclass(frozen=True)
 class SelectedNodes:
-    """A ``Nodes`` source narrowed to an environment. Nodes that cannot be synced now are read as ``SkippedNode``.
+    """A ``Nodes`` source that is limited to one environment.
 
-    ``roster`` is Nailgun's node list, if Nailgun is used. ``member_ids`` are the environment's nodes; with None, every
-    node of ``source`` is read. ``requested`` holds the IDs that the user selected: missing settings are an error
-    on those. ``on_ignored`` is called once with the nodes of ``source`` that are not members, if there are any.
+    Reading a node that cannot be synced now returns a ``SkippedNode``.
+
+    Attributes:
+        node_list: Nailgun's node list, or None if Nailgun is not used.
+        member_ids: The IDs of the environment's nodes, or None to read every node in ``source``.
+        requested: The IDs of the nodes that the user selected. If one of these nodes has no settings, it is reported as
+            an error instead of being skipped.
+        on_ignored: A callback that receives the IDs of any nodes in ``source`` that are outside the environment. It is
+            called at most once.
     """
 
     source: Nodes
-    roster: Roster | None = None
+    node_list: NailgunNodeList | None = None
     member_ids: Collection[str] | None = None
     requested: Collection[str] = ()
     on_ignored: Callable[[Sequence[str]], None] = lambda _node_ids: None
@@ -59,7 +65,7 @@ class SelectedNodes:
 
     def list_ids(self) -> Sequence[str]:
         """Return the IDs of the environment's nodes, reachable or not, in natural order."""
-        listed_ids = self.roster.by_id if self.roster else self.member_ids or ()
+        listed_ids = self.node_list.by_id if self.node_list else self.member_ids or ()
         return sorted({*self._reachable_ids, *listed_ids}, key=natural_sort_key)
 
     def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
@@ -75,7 +81,7 @@ class SelectedNodes:
 
     def _build_skip_if_unavailable(self, node_id: str) -> SkippedNode | None:
         """Return a ``SkippedNode`` if the node cannot be synced now or cannot be reached, and None otherwise."""
-        node = self.roster.by_id.get(node_id) if self.roster else None
+        node = self.node_list.by_id.get(node_id) if self.node_list else None
         if node is not None and (reason := get_skip_reason(node)):
             return SkippedNode(node_id, {}, {}, f"Nailgun reports that {reason} (status {node.status})", node.fqdn)
         if node_id in self._reachable_ids:
@@ -89,7 +95,7 @@ class SelectedNodes:
     def _replace_with_skip_if_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
         """Return a ``SkippedNode`` for an undeployed node that the user did not select, and otherwise ``outcome``."""
         node_id = outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""
-        node = self.roster.by_id.get(node_id) if self.roster else None
+        node = self.node_list.by_id.get(node_id) if self.node_list else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
         if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
             return SkippedNode(node_id, {}, {}, "the node has not been deployed yet", fqdn)

@@ -1,4 +1,8 @@
-"""What a node's services read: the requests and replies of ``read_files.py`` and ``edit_files.py`` (U40). No I/O."""
+"""Requests and replies for reading and editing service configuration files on nodes (U40).
+
+The ``read_files.py`` and ``edit_files.py`` scripts handle the requests. A *reader* is a running daemon that reads a
+configuration file, and a *title* is an option name in ``SECTION/OPTION`` form. This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -12,24 +16,27 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.fuel.nodes.remote.programs import build_node_layout
 
 OptionName: TypeAlias = tuple[str, str]
-"""A resource type of ``OPTION_FILES`` and a title, such as ``("nova_config", "DEFAULT/debug")``."""
+"""The resource type and title that identify a service option, such as ``("nova_config", "DEFAULT/debug")``."""
 
 OptionWrites: TypeAlias = Mapping[Any, tuple[str, ...] | None]
-"""By ``OptionName``, the text of each line that an option is to have, or None for its original lines."""
+"""Maps each ``OptionName`` to the values to write, one per line, or to None to restore the original lines."""
 
 COPIES_DIRECTORY = "/var/lib/configdb-sync-rollback"
-"""Where a node keeps old files. They hold secrets, and must outlast a reboot, after which a rollout may resume."""
+"""The directory on a node for backups of configuration files.
+
+The backups contain secrets. They must survive a reboot, because a rollout may resume afterward.
+"""
 
 _Name = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.@:-]{0,127}\Z")]
 
 
 class OptionSource(msgspec.Struct, frozen=True):
-    """One file that a daemon reads.
+    """The requested options as found in one of a daemon's configuration files.
 
     Attributes:
-        lines: The text after the ``=`` in each line, by title, for those of the requested options that it has.
-        repeated_sections: The sections that have options, and more than one header.
-        problem: Why oslo.config cannot read it. It has no ``lines`` then.
+        lines: Maps each option title to its raw values, one per line. Options that the file does not set are omitted.
+        repeated_sections: The non-empty sections whose header appears more than once.
+        problem: The reason why oslo.config cannot read the file. If it is set, ``lines`` is empty.
     """
 
     path: str
@@ -42,15 +49,15 @@ class OptionSource(msgspec.Struct, frozen=True):
 
 
 class Daemon(msgspec.Struct, frozen=True):
-    """A running daemon, with its workers.
+    """A running daemon, including its worker processes.
 
     Attributes:
-        name: What to restart: its job in Upstart or systemd, or else ``program``.
-        program: Its name in the process list.
-        paths: Its files, as its command line lists them. A later one wins.
-        changed_paths: Those that have changed since it started.
-        started_at: When it started, in seconds since the epoch by the node's clock.
-        is_idle: Whether it is an L3 or DHCP agent without any router or network (U43).
+        name: The name to restart the daemon by: its Upstart or systemd job if it has one, and otherwise ``program``.
+        program: The daemon's name in the process list.
+        paths: The daemon's configuration files, in command-line order. Later files take precedence.
+        changed_paths: The configuration files that have changed since the daemon started.
+        started_at: The Unix time at which the daemon started, according to the node's clock.
+        is_idle: Whether the daemon is an L3 or DHCP agent without any routers or networks (U43).
     """
 
     name: _Name
@@ -62,14 +69,17 @@ class Daemon(msgspec.Struct, frozen=True):
 
 
 class ServiceFile(msgspec.Struct, frozen=True):
-    """One of the ``OPTION_FILES`` on a node.
+    """A service configuration file on a node, such as ``nova.conf``, and the daemons that read it.
 
     Attributes:
-        others: The other files of its readers.
-        originals: By title, the original lines of those requested options for which the node has kept them.
-        unsupervised: The file's programs that root or the service's user runs without a known supervisor, for
-            example by hand. They are not readers, and are only mentioned to the operator (U41).
-        changed_at: When the file last changed, in seconds since the epoch by the node's clock.
+        own: The requested options in this file.
+        others: The requested options in the other configuration files that the same daemons read.
+        readers: The running daemons that read this file.
+        originals: The original values of the requested options, by title, if the node has a backup of them.
+        unsupervised: The service's programs that run as root or as the service's user without a known supervisor, for
+            example because they were started manually. They are reported to the operator, but are not included in
+            ``readers`` (U41).
+        changed_at: The Unix time at which the file last changed, according to the node's clock.
     """
 
     own: OptionSource
@@ -82,23 +92,23 @@ class ServiceFile(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         paths = {source.path for source in (self.own, *self.others)}
         if not all(self.own.path in reader.paths and paths.issuperset(reader.paths) for reader in self.readers):
-            raise ValueError("a reader's file is missing")
+            raise ValueError("a daemon's configuration file is missing from the reply")
 
     def __repr__(self) -> str:
         return f"ServiceFile({self.own.path!r}, readers={self.readers!r})"
 
     @property
     def problems(self) -> list[str]:
-        """Why a reader could not start now, because oslo.config cannot parse one of its files."""
+        """The errors in this file and the daemons' other files that would prevent a daemon from starting."""
         return [source.problem for source in (self.own, *self.others) if source.problem]
 
     def list_sources(self, reader: Daemon | None) -> list[OptionSource]:
-        """Return a reader's files, the one that wins first. For None, that is only the file itself."""
+        """Return a daemon's configuration files, highest precedence first, or only this file for None."""
         sources = {source.path: source for source in (self.own, *self.others)}
         return [sources[path] for path in reversed(reader.paths)] if reader else [self.own]
 
     def exclude_programs(self, programs: Collection[str]) -> ServiceFile:
-        """Return the file without the processes of some programs, and without the files that only they read."""
+        """Return a copy that omits the given programs, and any files that only those programs read."""
         if not programs:
             return self
         readers = tuple(reader for reader in self.readers if reader.program not in programs)
@@ -111,12 +121,12 @@ class ServiceFile(msgspec.Struct, frozen=True):
         )
 
     def is_outdated(self, reader: Daemon) -> bool:
-        """Return whether a reader started before the file last changed."""
+        """Return whether this file has changed since the given daemon started."""
         return self.own.path in reader.changed_paths
 
 
 def group_titles(options: Iterable[OptionName]) -> dict[str, list[str]]:
-    """Return the titles by resource type."""
+    """Group option titles by resource type."""
     titles = defaultdict(list)
     for resource_type, title in sorted(options):
         titles[resource_type].append(title)
@@ -124,7 +134,7 @@ def group_titles(options: Iterable[OptionName]) -> dict[str, list[str]]:
 
 
 def build_request(titles: Mapping[str, Collection[str]]) -> dict[str, Any]:
-    """Return what every action needs to know about some files, given their options' titles by resource type."""
+    """Return the request fields that all file actions share. ``titles`` lists option titles by resource type."""
     files = {}
     for resource_type, names in titles.items():
         file = OPTION_FILES[resource_type]
@@ -134,5 +144,5 @@ def build_request(titles: Mapping[str, Collection[str]]) -> dict[str, Any]:
 
 
 def build_upload(writes: OptionWrites) -> dict[str, dict[str, tuple[str, ...] | None]]:
-    """Return the values for the action ``write``, by resource type and title."""
+    """Return the option values to upload for the ``write`` action, by resource type and title."""
     return {name: {title: writes[name, title] for title in titles} for name, titles in group_titles(writes).items()}

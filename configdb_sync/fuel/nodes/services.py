@@ -16,10 +16,10 @@ from configdb_sync.fuel.mcollective.outcomes import Rpc
 from configdb_sync.fuel.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
 from configdb_sync.fuel.nodes.option_definitions import (
     OptionDescriptions,
-    OptionQuestion,
+    OptionQuery,
     RejectedLine,
     build_describe_requests,
-    build_question_upload,
+    build_describe_upload,
     parse_descriptions,
 )
 from configdb_sync.fuel.nodes.remote.agents import Agents, get_agent_error
@@ -53,23 +53,31 @@ SUPERVISOR_WAIT_SECONDS = 90
 """How long Pacemaker or Apache may take to stop a program, and to start it."""
 
 _HEALTH_BATCH_SIZE = 200
-"""Each node's request has 50 KB and is kept in several forms until the call ends, which takes 100 MB for 1000 nodes."""
+"""The number of nodes to check at a time, which limits memory use.
+
+Each node's request is about 50 KB and is held in several encodings until the call ends, so 1000 nodes would need 100
+MB.
+"""
 
 _MIN_CHECK_TIMEOUT_SECONDS = CHECK_SECONDS + 15
-"""A check that hangs must be ended in time for the others to be reported."""
+"""The minimum timeout for a health request. It leaves time to kill a hung check and report the other checks."""
 _MIN_TIMEOUT_SECONDS = 300
-"""Nova finishes its requests before it stops, which can take minutes."""
+"""The minimum timeout for restarts and Puppet runs. Nova can take minutes to finish its requests and stop."""
 _IMPORT_SECONDS = 30
 """How long a busy node may take to import the options of one service."""
 
 
 @dataclass(frozen=True)
 class NodeServices:
-    """Runs commands on many nodes at once. The methods return a result or an error by node ID, or raise ``BusError``.
+    """Inspects, configures and restarts services on many nodes concurrently.
+
+    Each method returns a mapping from node ID to a result or a ``NodeError``, and raises ``BusError`` if the message
+    bus fails.
 
     Attributes:
-        connect: Opens the bus. Each command has its own connection, because an hour may pass between two.
-        timeout: The limit, in seconds, for the commands that change nothing.
+        connect: A function that connects to the bus. Each command uses a new connection, because an hour may pass
+            between commands.
+        timeout: The time limit for short commands, in seconds. See also ``long_timeout``.
     """
 
     connect: Callable[[], AbstractContextManager[Rpc]]
@@ -77,7 +85,7 @@ class NodeServices:
 
     @property
     def long_timeout(self) -> float:
-        """The limit, in seconds, for Puppet and for a restart. No command takes longer."""
+        """The time limit for the slowest commands, Puppet runs and restarts, in seconds."""
         return max(self.timeout, _MIN_TIMEOUT_SECONDS)
 
     def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
@@ -93,24 +101,28 @@ class NodeServices:
         return samples
 
     def describe_options(
-        self, questions: Mapping[str, Sequence[OptionQuestion]]
+        self, queries: Mapping[str, Sequence[OptionQuery]]
     ) -> dict[str, OptionDescriptions | NodeError]:
-        """Ask the installed services about options and their values, given by node ID (U38)."""
-        requests = {node_id: build_describe_requests(group) for node_id, group in questions.items()}
+        """Look up option definitions and validate proposed values, using each node's installed services (U38)."""
+        requests = {node_id: build_describe_requests(group) for node_id, group in queries.items()}
         return self._call_with_values(
             "describe",
             requests,
-            {node_id: build_question_upload(group) for node_id, group in questions.items()},
-            lambda node_id, lines: parse_descriptions(questions[node_id], lines),
+            {node_id: build_describe_upload(group) for node_id, group in queries.items()},
+            lambda node_id, lines: parse_descriptions(queries[node_id], lines),
             self._get_import_timeout(requests),
         )
 
     def read_files(
         self, titles: Mapping[str, Mapping[str, Collection[str]]]
     ) -> dict[str, Mapping[str, ServiceFile] | NodeError]:
-        """Return the files that exist, with their readers, by resource type. This is one request per node (U40).
+        """Read options from service configuration files, with one request per node (U40).
 
-        ``titles`` has, by node ID and resource type, the options whose lines are wanted.
+        Args:
+            titles: The options to read, by node ID and resource type.
+
+        Returns:
+            A ``ServiceFile`` for each file that exists, by node ID and resource type.
         """
 
         def parse(node_id: str, lines: list[str]) -> Mapping[str, ServiceFile]:
@@ -124,9 +136,10 @@ class NodeServices:
     def find_rejected_lines(
         self, files: Mapping[str, Mapping[str, ServiceFile]]
     ) -> dict[str, list[RejectedLine] | NodeError]:
-        """Return the values that the installed services reject in the files of these results of ``read_files`` (U40).
+        """Return the configuration lines that the installed services would reject (U40).
 
-        Only a file that has changed since a reader started is judged. The daemon evidently lives with any other.
+        ``files`` contains results from ``read_files``. A file is validated only if it has changed since one of its
+        daemons started, because the running daemons have already accepted the unchanged files.
         """
         changed_paths: dict[str, set[str]] = defaultdict(set)
         requests = defaultdict(list)
@@ -145,15 +158,15 @@ class NodeServices:
         arguments = {node_id: build_call_arguments("lint", group) for node_id, group in requests.items()}
         return self._run("python", arguments, parse, self._get_import_timeout(requests))
 
-    def keep_files(
+    def back_up_files(
         self, titles: Mapping[str, Mapping[str, Collection[str]]], originals: Mapping[str, Collection[OptionName]]
     ) -> dict[str, NodeError | None]:
-        """Have nodes copy whole files for ``restore_files``, and delete the copies that they had before (U40).
+        """Back up configuration files on the nodes for ``restore_files``, and delete the previous backups (U40).
 
         Args:
-            titles: By node ID, the files to copy, by resource type. Each has the options that are still on their
-                original lines, so that ``write_options`` can go back to this copy for them.
-            originals: By node ID, the options whose original lines must stay in an earlier copy.
+            titles: The files to back up, by node ID and resource type. Each value lists the options that still have
+                their original values. ``write_options`` can later revert these options from the new backup.
+            originals: The options whose existing backups must not be deleted, by node ID.
         """
         arguments = {}
         for node_id, names in titles.items():
@@ -162,13 +175,19 @@ class NodeServices:
         return self._run("python", arguments, _parse_success, self.timeout)
 
     def write_options(self, writes: Mapping[str, OptionWrites]) -> dict[str, NodeError | None]:
-        """Change options, given by node ID, in the files that exist. A file that fails stays as it was (U40)."""
+        """Write option values to the configuration files on each node (U40).
+
+        Missing files are skipped. If writing a file fails, the file is left unchanged.
+        """
         uploads = {node_id: build_upload(node_writes) for node_id, node_writes in writes.items() if node_writes}
         requests = {node_id: [build_request(upload)] for node_id, upload in uploads.items()}
         return self._call_with_values("write", requests, uploads, _parse_success, self.timeout)
 
     def restore_files(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
-        """Put back the files of ``keep_files``. If one has other changes by now, only these options go back (U40)."""
+        """Restore configuration files from the backups that ``back_up_files`` created (U40).
+
+        If a file has received unrelated changes since the backup, only the given options are restored.
+        """
         requests = {node_id: build_request(group_titles(names)) for node_id, names in options.items()}
         arguments = {node_id: build_call_arguments("restore", [request]) for node_id, request in requests.items()}
         return self._run("python", arguments, _parse_success, self.timeout)
@@ -179,10 +198,11 @@ class NodeServices:
         return self._run("options-lists", arguments, lambda _, lines: lines == ["all"], self.timeout)
 
     def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
-        """Restart programs, given by node ID, or start those that are down. Return those for which that was done.
+        """Restart or start the given programs on each node, and return the programs that were not skipped.
 
-        Pacemaker restarts only that node's instance, and Apache is reloaded once. A program is skipped if it has no
-        known supervisor, is unmanaged or disabled in Pacemaker, or would stop a resource that is not in the list.
+        For a Pacemaker resource, only the instance on that node is restarted. Apache is reloaded once for all of its
+        applications. A program is skipped if it has no known supervisor, if it is unmanaged or disabled in Pacemaker,
+        or if restarting it would stop a resource that was not requested.
         """
 
         def plan(node_id: str, lines: list[str]) -> list[str]:
@@ -203,7 +223,7 @@ class NodeServices:
         return self._run("quorum", dict.fromkeys(node_ids, ()), lambda *_: None, self.timeout)
 
     def remove_resources(self, resources: Mapping[str, Collection[tuple[str, str]]]) -> dict[str, NodeError | None]:
-        """Have Puppet ensure that resources are absent. They are given by node ID, as pairs of type and title."""
+        """Remove Puppet resources with ``ensure => absent``. ``resources`` lists (type, title) pairs by node ID."""
         manifests = {node_id: [_build_removal_manifest(pairs)] for node_id, pairs in resources.items()}
         return self._run("puppet", manifests, lambda *_: None, self.long_timeout)
 
@@ -218,7 +238,10 @@ class NodeServices:
         parse: Callable[[str, list[str]], T],
         timeout: float,
     ) -> dict[str, T | NodeError]:
-        """Call a program with values, which are uploaded because a command is visible in the process list."""
+        """Upload option values to the nodes, and then run an action that uses them.
+
+        The values are not passed as arguments, because command lines are visible in the process list.
+        """
         errors, arguments, uploads = {}, {}, {}
         for node_id, inbox in self._run("inbox", dict.fromkeys(requests, ()), _parse_directory, self.timeout).items():
             if isinstance(inbox, NodeError):
@@ -265,7 +288,7 @@ class NodeServices:
 
 
 def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
-    """Return the arguments of ``health.sh``, given those of each check by its name."""
+    """Return the arguments for ``health.sh``. ``checks`` maps each check name to the check's arguments."""
     builder = CommandBuilder(CHECK_SECONDS)
     words = [*build_daemons_arguments(), build_probes_program()]
     for name, arguments in checks.items():

@@ -1,4 +1,7 @@
-"""Decide which supervisor restarts each program on a node (U37). No I/O."""
+"""Decide whether Pacemaker, Apache or the init system restarts each program on a node (U37).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -11,26 +14,26 @@ from configdb_sync.fuel.nodes.pacemaker import PacemakerResource, PacemakerState
 from configdb_sync.fuel.nodes.remote.command_output import CommandOutput, describe_command_failure, split_lines
 
 SUPERVISOR_CHECKS: Mapping[str, Sequence[str]] = {"pacemaker": (), "apache": ("0",)}
-"""The checks that ``plan_restart`` needs, with the arguments that make them only list what is supervised."""
+"""The health checks that ``plan_restart`` needs. With these arguments, they only list the supervised programs."""
 
 
 def plan_restart(programs: Collection[str], outputs: Mapping[str, CommandOutput]) -> list[str]:
     """Return the steps for ``restart.sh``, given the outputs of ``SUPERVISOR_CHECKS``.
 
     Raises:
-        NodeError: A supervisor does not respond, or Pacemaker is forbidden to run a program on the node.
+        NodeError: A supervisor does not respond, or a Pacemaker constraint bans a program from the node.
         ValueError: An output is malformed.
     """
     for name, output in outputs.items():
         if failure := describe_command_failure(output):
-            raise NodeError(f"cannot tell which programs {name.title()} runs: {failure}")
+            raise NodeError(f"cannot determine which programs {name.title()} runs: {failure}")
     cluster_lines = split_lines(outputs["pacemaker"].stdout)
     cluster = parse_cluster(cluster_lines) if cluster_lines else None
     resources = {resource.program: resource for resource in cluster.resources} if cluster else {}
     apache_programs = list_apache_programs(split_lines(outputs["apache"].stdout))
     steps, reloaded = [], []
     for program in dict.fromkeys(programs):
-        # Pacemaker's daemons also have init jobs, which would start a second copy.
+        # Check Pacemaker first. Its daemons also have init jobs, but using such a job would start a second copy.
         if cluster and program in resources:
             if _is_restartable(cluster, resources[program], programs):
                 steps += _build_pacemaker_step(cluster, resources[program])
@@ -38,18 +41,18 @@ def plan_restart(programs: Collection[str], outputs: Mapping[str, CommandOutput]
             reloaded.append(program)
         else:
             steps += ["init", program]
-    # Keystone goes first, because other daemons need it to start.
+    # Reload Apache first, because it runs Keystone, which other daemons need in order to start.
     return ["apache", " ".join(reloaded), *steps] if reloaded else steps
 
 
 def _is_under_apache(program: str, apache_programs: set[str]) -> bool:
-    # An API that has moved to Apache has another name there, and may still have an init job under its old one.
+    # An API has a different name when it runs under Apache, and an init job with the old name may still exist.
     project = program.removesuffix("-api")
     return not apache_programs.isdisjoint({program, project, f"{project}_wsgi"})
 
 
 def _is_restartable(cluster: PacemakerState, resource: PacemakerResource, programs: Collection[str]) -> bool:
-    # The database, the broker and the virtual IPs are left to Pacemaker and the operator.
+    # Never restart the database, the message broker or the virtual IPs. Pacemaker and the operator manage them.
     if resource.program not in KNOWN_PROGRAMS or not resource.is_managed or resource.is_in_group:
         return False
     if not cluster.is_started(resource):
@@ -60,7 +63,9 @@ def _is_restartable(cluster: PacemakerState, resource: PacemakerResource, progra
 def _build_pacemaker_step(cluster: PacemakerState, resource: PacemakerResource) -> list[str]:
     if banned_ids := resource.ids & cluster.bans.keys():
         ban = cluster.bans[min(banned_ids)]
-        raise NodeError(f"{resource.program} is banned from the node; `pcs constraint remove {ban}` there lets it run")
+        raise NodeError(
+            f"{resource.program} is banned from the node; to lift the ban, run `pcs constraint remove {ban}` there"
+        )
     needs_cleanup = resource.has_failed_here or not cluster.is_started(resource)
     cleanup = "cleanup" if needs_cleanup else ""
     return ["pacemaker", resource.program, resource.primitive, resource.clone, cluster.node, cleanup]

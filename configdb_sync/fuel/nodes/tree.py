@@ -24,16 +24,20 @@ MAX_LINKS = 40
 """The maximum number of symlinks in one path, the same as in Linux."""
 
 _MAX_LINK_TEXT_BYTES = 4096
-# Without colons, spaces, braces or newlines, matching text cannot be a YAML mapping, so it is never a settings file.
+# This pattern excludes colons, spaces, braces and newlines, so a settings file is never mistaken for a link.
 _LINK_TEXT_PATTERN = re.compile(r"[\w./@%+=,~-]+")
 
 
 @dataclass(frozen=True)
 class ResolvedPath:
-    """A resolved path: the entry ``name`` in the open directory ``dir_fd``, at the absolute node path ``target``.
+    """The result of resolving a path in a node's directory tree.
 
-    ``file_stat`` describes the entry, which is never a symlink, and is None if it does not exist. ``is_symlink`` means
-    that the last component of the original path was a symlink, which is dangling if ``file_stat`` is None.
+    Attributes:
+        dir_fd: The descriptor of the directory that contains the entry.
+        name: The entry's name in that directory.
+        target: The entry's absolute path on the node.
+        file_stat: The entry's ``stat`` result, or None if it does not exist. The entry is never a symlink.
+        is_symlink: Whether the original path ended in a symlink. The symlink is dangling if ``file_stat`` is None.
     """
 
     dir_fd: int
@@ -190,7 +194,7 @@ def _resolve_path(stack: _DirectoryStack, path: str) -> ResolvedPath:
 
 
 def _has_components(components: Iterable[str]) -> bool:
-    """Return whether any component is more than an empty string or ``.``."""
+    """Return whether there is any path component other than an empty string or ``.``."""
     return any(component not in {"", "."} for component in components)
 
 

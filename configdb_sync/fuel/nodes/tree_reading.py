@@ -1,4 +1,4 @@
-"""Reads every ``*.yaml`` file below the Hiera directory of a local node tree.
+"""Reads every ``*.yaml`` file below the Hiera directory of a local node tree (F10).
 
 Reads are limited in size, never open devices, and never return a partially written file.
 """
@@ -98,9 +98,10 @@ def read_tree(tree: NodeTree, node_id: str, limits: ReadLimits) -> NodeSnapshot:
 
 
 def _find_option_types(tree: NodeTree) -> frozenset[str]:
-    """Return the resource types, such as ``nova_config``, whose files exist on the node (F10)."""
+    """Return the resource types, such as ``nova_config``, whose configuration files exist on the node."""
     paths = OPTION_PATHS
-    # A node has few of the services, and one listing is much cheaper than a walk from the root for each missing file.
+    # Most services are not installed on a given node. Listing /etc once is much faster than resolving each missing
+    # path.
     with suppress(OSError), tree.open_directory("/etc") as directory:
         names = os.listdir(directory.descriptor)  # noqa: PTH208  # Path does not accept a descriptor.
         prefixes = tuple(f"/etc/{name}/" for name in names)
@@ -170,7 +171,10 @@ class _TreeReader:
                     self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
     def _list_directory(self, dir_fd: int, ancestor_inodes: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
-        """Return a directory's (name, mode) pairs and its inode. Raises ``NodeFileError`` for a loop or a limit."""
+        """Return a directory's entries as (name, mode) pairs, and the directory's inode.
+
+        Raises ``NodeFileError`` if there is a symlink loop or a read limit is exceeded.
+        """
         names = sorted(os.listdir(dir_fd))
         self._entry_count += len(names)
         if self._entry_count > self._limits.entries:
@@ -187,7 +191,7 @@ class _TreeReader:
         return [(name, _get_mode_or_zero(dir_fd, name)) for name in names], inode
 
     def _is_directory_link(self, path: str) -> bool:
-        """Return whether a symlink points to a directory. Broken links count too, since they may have hidden one."""
+        """Return whether a symlink points to a directory, or is broken and so may have pointed to a directory."""
         try:
             with self._tree.resolve(f"{HIERA_DIR}/{path}") as resolved:
                 return resolved.is_directory or resolved.file_stat is None

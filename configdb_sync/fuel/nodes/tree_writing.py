@@ -1,9 +1,11 @@
 """Atomically replaces, creates and removes files in a local node tree (FILE-01, FILE-02, R3).
 
-New content goes to a temporary file with mode 0600 in the same directory, gets the old file's attributes, and is
-verified and renamed, so readers see either the old or the new file. If the process is killed, the temporary file
-remains; Hiera ignores it and a later write removes it. Directories that we create contain an empty marker file, so that
-they can be recognized and pruned even from a reinstalled master.
+New content is written to a temporary file with mode 0600 in the same directory. That file receives the old file's
+attributes, and is then verified and renamed, so other processes see either the old or the new file. If the process is
+killed, the temporary file remains. Hiera ignores it, and a later write removes it.
+
+Directories that configdb-sync creates contain an empty marker file, so that they can be recognized and removed even
+after the master has been reinstalled.
 """
 
 from __future__ import annotations
@@ -76,7 +78,7 @@ def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
 
 
 def create(dir_fd: int, name: str, content: bytes, mode: int) -> os.stat_result:
-    """Create a file and return its ``stat`` result. It gets the directory's owner if we are allowed to set that.
+    """Create a file and return its ``stat`` result. The file inherits the directory's owner, if permitted.
 
     Raises ``FileChangedError`` if the name exists, even if it appeared during this call.
     """
@@ -243,7 +245,7 @@ def _preserve_owner(descriptor: int, owner: int, group: int) -> None:
         _chown_if_different(descriptor, owner, group)
     except PermissionError as error:
         raise NodeFileError(
-            f"the file is owned by {owner}:{group}, and only root can preserve that",
+            f"the file is owned by {owner}:{group}, and only root can preserve that ownership",
             hint="run as root or as the file's owner",
         ) from error
 
@@ -292,7 +294,7 @@ def _read_xattrs(descriptor: int) -> dict[str, bytes]:
 
 
 def _fsync_directory(dir_fd: int) -> None:
-    """Flush a directory's entries to disk (R3). Raises ``OSError`` on a disk error."""
+    """Flush a directory's entries to disk. Raises ``OSError`` on a disk error."""
     try:
         os.fsync(dir_fd)
     except OSError as error:

@@ -19,8 +19,11 @@ ASTUTE_LINK = "/etc/astute.yaml"
 class WritablePaths:
     """The parsed ``writable`` setting.
 
-    Files at or below ``paths`` may be written. ``role_patterns`` are the (prefix, suffix) pairs around a role name; a
-    matching file may be written only if ``ASTUTE_LINK`` points to it. ``setting`` holds all entries, for display.
+    Attributes:
+        paths: Files at or below these paths may be written.
+        role_patterns: The entries that contain a role placeholder, as (prefix, suffix) pairs. A matching file may be
+            written only if ``ASTUTE_LINK`` points to it.
+        setting: All entries of the setting, for display.
     """
 
     paths: tuple[str, ...]

@@ -1,6 +1,7 @@
-"""Create the TLS certificate of the ConfigDB API on a Fuel master (U12).
+"""Create the TLS certificate for the ConfigDB API on a Fuel master (U12).
 
-The Fuel UI's will not do. It lists the master's IP addresses as DNS names, so clients like ``curl`` reject it.
+The Fuel UI's certificate cannot be reused. It lists the master's IP addresses as DNS names, so clients such as ``curl``
+reject it.
 """
 
 from __future__ import annotations
@@ -22,9 +23,10 @@ _MAX_CLOCK_SKEW = timedelta(days=1)
 
 
 def ensure_certificate(directory: Path, host: str, now: datetime) -> tuple[Path, Path]:
-    """Return the paths of a self-signed certificate for a host name or IP address, and of its key.
+    """Create a self-signed certificate for ``host`` if necessary, and return the certificate and key paths.
 
-    They are created only once, because clients keep a copy of the certificate. Raises ``SettingsError``.
+    ``host`` is a host name or IP address. Existing files are reused, because clients keep a copy of the certificate.
+    Raises ``SettingsError`` if the files cannot be written.
     """
     certificate_path, key_path = directory / f"api-{host}.crt", directory / f"api-{host}.key"
     if certificate_path.exists() and key_path.exists():
@@ -35,7 +37,8 @@ def ensure_certificate(directory: Path, host: str, now: datetime) -> tuple[Path,
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
     try:
-        certificate_path.unlink(missing_ok=True)  # An interruption must not leave it beside another key.
+        # Remove the old certificate first, so that an interruption cannot leave it paired with the new key.
+        certificate_path.unlink(missing_ok=True)
         write_file_atomically(key_path, key_pem.decode("ascii"))
         write_file_atomically(certificate_path, certificate_pem.decode("ascii"), mode=0o644)
     except OSError as error:
@@ -46,7 +49,7 @@ def ensure_certificate(directory: Path, host: str, now: datetime) -> tuple[Path,
 
 
 def _build_certificate(key: rsa.RSAPrivateKey, host: str, now: datetime) -> x509.Certificate:
-    """Return a certificate like that of ``openssl req -x509``, which old clients accept as their CA too."""
+    """Build a self-signed certificate as ``openssl req -x509`` does, so that old clients accept it as a CA."""
     # Python 2.7 compares an IP address with the DNS names, so an address is listed in both forms.
     names: list[x509.GeneralName] = [x509.DNSName(host)]
     with suppress(ValueError):

@@ -1,7 +1,7 @@
 """The link to the status page on an environment's dashboard in the Fuel UI.
 
-Nailgun stores these links under ``/api/clusters/<env>/plugin_links``. Ours is identified by its title, and there is at
-most one.
+Nailgun stores dashboard links under ``/api/clusters/<env>/plugin_links``. configdb-sync keeps at most one link per
+environment, and identifies it by its title.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ DESCRIPTION = "Sync status of the nodes and ConfigDB, overrides and recent runs"
 
 
 def get_page_url(settings: Settings) -> str | None:
-    """Return the base URL at which browsers reach the tenant service, or None if they cannot.
+    """Return the base URL of the tenant service for browsers, or None if browsers cannot reach the service.
 
-    Without the ``page_url`` setting it follows from the service's own address, so the two cannot disagree.
+    If the ``page_url`` setting is not set, the URL is derived from the address that the service listens on.
     """
     if settings.page_url is not None:
-        return settings.page_url.removesuffix("/status")  # The URL that the browser shows works too.
+        return settings.page_url.removesuffix("/status")  # Also accept the URL of the status page itself.
     options = settings.services.get("tenants", {})
     host, _, port = str(options.get("admin")).rpartition(":")
     if host in {"0.0.0.0", "[::]"}:  # noqa: S104  # nothing is bound here
@@ -51,7 +51,7 @@ def update_link(client: NailgunClient, env: int, base_url: str | None, finding_c
     if not links:
         client.put_link(env, PluginLink(TITLE, url, _describe(finding_count or 0), None))
         return True
-    # Of several links, the one that already has the URL stays, because since Fuel 10 no two may share one.
+    # If there are several links, keep the link that already has this URL, because URLs must be unique since Fuel 10.
     current_link, *other_links = sorted(links, key=lambda link: link.url != url)
     description = current_link.description if finding_count is None else _describe(finding_count)
     desired_link = PluginLink(TITLE, url, description, current_link.id)

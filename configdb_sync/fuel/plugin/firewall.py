@@ -6,11 +6,14 @@ import re
 import subprocess
 
 _EXTENSION_CHAIN = "ext-filter-input"
-"""Fuel's Puppet manifests delete foreign rules from ``INPUT``, but keep those in this chain."""
+"""The iptables chain for custom rules. Fuel's Puppet manifests delete custom rules from ``INPUT``, but not here."""
 
 
 def find_command_to_open(port: int) -> str | None:
-    """Return the shell command that opens a TCP port for good. Return None if it is open or Fuel's rules are absent."""
+    """Return the shell command that permanently opens a TCP port in the master's firewall.
+
+    Returns None if the port is already open or Fuel's firewall rules are not found.
+    """
     try:
         rules = subprocess.run(
             ["iptables", "-S"],  # noqa: S607  # its path varies between distributions

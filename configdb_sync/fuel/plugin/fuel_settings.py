@@ -1,7 +1,8 @@
 """Read the plugin's settings on a Fuel master and convert them to settings layers (U3, F3).
 
-In an environment's file, the plugin's attributes are flattened under the plugin's name. Their ``metadata`` is copied
-verbatim and holds Nailgun's own keys and the plugin's constants.
+Fuel writes each environment's settings to a YAML file on the master. In that file, the plugin's attributes are stored
+as plain values under the plugin's name. The ``metadata`` entry is copied verbatim, and contains Nailgun's internal keys
+and the plugin's constants.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ _MASTER_CONFIG = "etc/fuel/astute.yaml"
 _PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
-_NO_LOGIN_ORIGIN = "not used: no user to log in as"
+_NO_LOGIN_ORIGIN = "not used: no credentials"
 _MASTER_ORIGIN = "default on a Fuel master"
 _KEYSTONE_PORT, _NAILGUN_PORT = 5000, 8443
 _LOG = logging.getLogger(__name__)
@@ -55,14 +56,14 @@ class PluginSection:
 
 @dataclass(frozen=True)
 class Master:
-    """The files of a Fuel master under ``root``. They do not exist on other machines."""
+    """Reads the configuration files of a Fuel master below ``root``. These files do not exist on other machines."""
 
     root: Path = Path("/")
 
     def find_environment_file(self, env: int) -> Path | None:
-        """Return the file with an environment's settings, None if the master has none.
+        """Return the path of an environment's settings file on the master, or None if it does not exist.
 
-        Fuel 10 and later have ``cluster.yaml`` in one of two places, 9 has ``astute.yaml``.
+        Fuel 9 uses ``astute.yaml``. Fuel 10 and later use ``cluster.yaml``, which has two possible locations.
         """
         candidates = (
             f"etc/fuel/cluster/{env}/cluster.yaml",
@@ -88,7 +89,7 @@ class Master:
         return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata, master_ip), master_ip
 
     def list_node_ids(self, env: int) -> frozenset[str] | None:
-        """Return the IDs of an environment's nodes as of its latest deployment, or None if they are not on file.
+        """Return the IDs of an environment's nodes as of its latest deployment, or None if they are unknown.
 
         Raises ``SettingsError`` if the environment's file cannot be read.
         """
@@ -99,7 +100,7 @@ class Master:
         return frozenset(str(row["uid"]) for row in _get_list_of_mappings(path, data, "nodes") if "uid" in row)
 
     def find_hosts(self, nailgun_url: str | None) -> frozenset[str]:
-        """Return the Fuel master's host names and addresses, from ``nailgun_url`` and its own configuration."""
+        """Return the master's host names and addresses, from ``nailgun_url`` and the master's configuration file."""
         hosts = [get_host(nailgun_url or "")]
         with suppress(SettingsError):
             if admin_ip := self.read_admin_address():
@@ -109,7 +110,7 @@ class Master:
         return frozenset(str(host).lower() for host in hosts if host)
 
     def read_admin_address(self) -> str | None:
-        """Return the master's address on the admin network, or None if this is no master or the user is not root."""
+        """Return the master's address on the admin network, or None unless running as root on a Fuel master."""
         path = self.root / _MASTER_CONFIG
         try:
             network = _get_mapping(path, _read_yaml_keys(path, ("ADMIN_NETWORK",)), "ADMIN_NETWORK")
@@ -117,8 +118,11 @@ class Master:
         except SettingsError:
             return None
 
-    def read_client_login(self) -> dict[str, str]:
-        """Return the login of root's ``fuel`` client as ``OS_*`` variables, or nothing if it has no usable one (F7)."""
+    def read_client_credentials(self) -> dict[str, str]:
+        """Return the credentials from root's ``fuel`` client configuration as ``OS_*`` variables (F7).
+
+        The result is empty if the credentials are missing or invalid.
+        """
         path = self.root / FUEL_CLIENT_FILE.removeprefix("~")
         try:
             config = _read_yaml_keys(path, ("OS_USERNAME", "OS_PASSWORD", "OS_TENANT_NAME"))
@@ -131,18 +135,18 @@ class Master:
             return {}
 
     def read_fuel_release(self) -> str | None:
-        """Return the master's own release, such as ``9.2``, as Nailgun reads it. Return None if it is unknown."""
+        """Return the master's Fuel release, such as ``9.2``, from the file that Nailgun uses, or None if unknown."""
         try:
             return (self.root / "etc/fuel_release").read_text(encoding="ascii").strip()
         except (OSError, UnicodeError):
             return None
 
     def list_release_modules(self) -> dict[str, Path]:
-        """Return the modules directory of each installed release by its version, such as ``mitaka-9.0``."""
+        """Return a mapping from each installed release, such as ``mitaka-9.0``, to its Puppet modules directory."""
         return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*[0-9]*/modules")}
 
     def read_release_version(self, env: int) -> str | None:
-        """Return the version of an environment's release, or None if it is not on file. Raises ``SettingsError``."""
+        """Return the version of an environment's release, or None if it is unknown. Raises ``SettingsError``."""
         path = self.find_environment_file(env)
         if path is None:
             return None
@@ -150,12 +154,15 @@ class Master:
         return parse_optional_setting(str(path), deployment_data, "openstack_version", parse_string)
 
     def list_plugin_scripts(self) -> dict[str, Path]:
-        """Return the scripts directory of each installed plugin by the path that Fuel copies it to on the nodes."""
+        """Return a mapping from each installed plugin's path on the nodes to its scripts directory on the master."""
         paths = (self.root / _PLUGINS_DIRECTORY).glob("*/deployment_scripts")
         return {f"/etc/fuel/plugins/{path.parent.name}": path for path in paths}
 
     def find_plugin_directory(self, package_dir: Path) -> Path | None:
-        """Return the directory of the installed plugin that contains ``package_dir``, or else of the newest version."""
+        """Return the installed plugin's directory, or None if the plugin is not installed.
+
+        The directory that contains ``package_dir`` is preferred. Otherwise, the newest installed version is used.
+        """
         plugins_dir = self.root / _PLUGINS_DIRECTORY
         if package_dir.parent.parent == plugins_dir:
             return package_dir.parent
@@ -186,7 +193,7 @@ def _is_plugin_enabled(path: Path, data: Mapping[str, Any]) -> bool:
 
 
 def _get_list_of_mappings(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
-    """Return ``data[key]``. Raises ``SettingsError``, naming the file ``path``, unless it is a list of mappings."""
+    """Return ``data[key]``. If it is not a list of mappings, raise a ``SettingsError`` that mentions ``path``."""
     rows = data[key]
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
         raise SettingsError(
@@ -258,7 +265,7 @@ _LOGIN_VARIABLES = {
     "ca_file": "OS_CACERT",
 }
 _SETTING_ATTRIBUTES = ("tenant", "parallel", "unsafe_share")
-"""The attributes that have the name and the format of a setting."""
+"""The plugin attributes that map directly to a setting with the same name and format."""
 _OPTIONAL_ATTRIBUTE_PARSERS = {
     **{name: PARSERS[name] for name in _SETTING_ATTRIBUTES},
     **{name: parsers.get_login_parser(name) for name in _LOGIN_VARIABLES},
@@ -266,9 +273,10 @@ _OPTIONAL_ATTRIBUTE_PARSERS = {
 
 
 def select_attributes(section: PluginSection) -> tuple[dict[str, Any], list[SettingsError]]:
-    """Return the attributes that apply, and an error for each optional one that was left out as invalid (F7).
+    """Return the plugin attributes that apply, and the errors for invalid optional attributes (F7).
 
-    Fuel saves what a field held when the form hid it, and nothing validates that.
+    Invalid optional attributes are omitted from the result. They can occur because the Fuel UI saves hidden form fields
+    without validating them.
     """
     unused_names = set()
     if section.attributes.get("configdb") == "embedded":
@@ -375,10 +383,13 @@ def load_plugin_layers(
     staged: bool,
     fetch_from_nailgun: NailgunSectionFetcher | None = None,
 ) -> tuple[SettingsLayer, ...]:
-    """Return the plugin's settings layers for an environment, highest priority first. Empty if the plugin is disabled.
+    """Return the plugin's settings layers for an environment, highest priority first.
 
-    During a deployment (``staged``) the environment's file wins, because the deployment uses it. Otherwise Nailgun's
-    newer settings win if Nailgun is reachable. The plugin's defaults come last. Raises ``SettingsError``.
+    During a deployment (``staged``), the environment's settings file takes precedence, because the deployment uses that
+    file. At other times, the newer settings in Nailgun take precedence if Nailgun is reachable. The plugin's defaults
+    have the lowest priority.
+
+    Outside a deployment, the result is empty if the plugin is disabled. Raises ``SettingsError``.
     """
     section, master_ip = master.read_environment(env)
     if section is None and not staged:
@@ -395,19 +406,21 @@ def load_plugin_layers(
     )
 
 
-def add_client_login(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:
-    """Return the settings with the master's Keystone and Nailgun, and the ``fuel`` client's login, as defaults (F7).
+def add_client_credentials(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:
+    """Return the settings with the ``fuel`` client's credentials and the master's URLs as defaults (F7).
 
-    Nothing is added if the settings name the Keystone or Nailgun of another machine, which must not get that login.
+    No defaults are added if the settings point to Keystone or Nailgun on another machine, because the credentials must
+    not be sent there.
     """
-    settings = _drop_incomplete_login(settings, {layer.origin for layer in plugin_layers})
+    settings = _drop_incomplete_credentials(settings, {layer.origin for layer in plugin_layers})
     address = master.read_admin_address()
     hosts = {get_host(url) for url in (settings.login.get("OS_AUTH_URL"), settings.nailgun) if url}
     if address is None or "OS_CLOUD" in settings.login or not hosts <= master.find_hosts(None):
         return settings
-    client_login = master.read_client_login()
+    client_login = master.read_client_credentials()
     if settings.has_credentials:
-        # Like the client, use its project for another user too. Tokens and application credentials bring their own.
+        # As the fuel client does, use its configured project as the default for other users too. Tokens and application
+        # credentials already specify a project.
         needs_project = "OS_PASSWORD" in settings.login
         client_login = {name: value for name, value in client_login.items() if needs_project and "PROJECT" in name}
     elif not client_login:
@@ -424,8 +437,8 @@ def add_client_login(settings: Settings, master: Master, plugin_layers: Sequence
     )
 
 
-def _drop_incomplete_login(settings: Settings, plugin_origins: Collection[str]) -> Settings:
-    """Remove what the form says about the user, unless the sources together have all that a login needs."""
+def _drop_incomplete_credentials(settings: Settings, plugin_origins: Collection[str]) -> Settings:
+    """Discard the credentials from the Fuel UI if they are incomplete even when combined with other settings."""
     has_form_user = settings.login_origins.get("OS_USERNAME") in plugin_origins
     is_complete = "OS_PASSWORD" in settings.login if has_form_user else settings.has_credentials
     if is_complete:
@@ -440,19 +453,19 @@ def _drop_incomplete_login(settings: Settings, plugin_origins: Collection[str]) 
 
 
 def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str, str]) -> Settings:
-    """Return the settings with the defaults that a login to the master's Keystone needs (F6).
+    """Return the settings with the defaults that are needed to authenticate to the master's Keystone (F6).
 
-    ``environ`` is the process environment, which locates ``clouds.yaml``.
+    ``environ`` is the process environment, which is used to locate ``clouds.yaml``.
     """
     defaults = get_master_defaults({**environ, **settings.login}, master.find_hosts(settings.nailgun))
     origins = {**settings.login_origins, **dict.fromkeys(defaults, _MASTER_ORIGIN)}
     return dataclasses.replace(settings, login={**settings.login, **defaults}, login_origins=origins)
 
 
-def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
+def drop_nailgun_without_credentials(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
     """Unset the Nailgun URL if it only comes from the plugin and there are no credentials.
 
-    Nailgun on a master always requires a login, while the embedded ConfigDB works without one.
+    Nailgun on a master always requires credentials, but the embedded ConfigDB can still be used without them.
     """
     is_from_plugin = settings.origins.get("nailgun") in {layer.origin for layer in layers}
     if not is_from_plugin or settings.has_credentials:
@@ -462,22 +475,22 @@ def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLaye
 
 
 def build_no_nailgun_error(settings: Settings) -> SettingsError:
-    """Return the error that says why the settings have no Nailgun: its address is missing, or a valid login."""
+    """Return an error that explains why Nailgun cannot be used: either its URL or the credentials are missing."""
     if settings.origins.get("nailgun") == _NO_LOGIN_ORIGIN:
-        return build_no_login_error()
+        return build_no_credentials_error()
     return SettingsError("Nailgun is not configured", hint="set `nailgun` to https://<master>:8443")
 
 
-def build_no_login_error() -> SettingsError:
-    """Return the error for a master on which neither the ``fuel`` client nor the settings have a login."""
+def build_no_credentials_error() -> SettingsError:
+    """Return the error to raise when neither the ``fuel`` client nor the settings provide credentials."""
     return SettingsError(
-        "there is no user to log in to Nailgun as",
-        hint=f"put a Fuel user's OS_USERNAME and OS_PASSWORD into {FUEL_CLIENT_FILE}, as for the fuel client",
+        "no credentials are configured for Nailgun",
+        hint=f"set a Fuel user's OS_USERNAME and OS_PASSWORD in the fuel client's configuration, {FUEL_CLIENT_FILE}",
     )
 
 
 def _build_section_layer(section: PluginSection, master_ip: str | None, *, warn: bool = False) -> SettingsLayer:
     attributes, errors = select_attributes(section)
     for error in errors:
-        _LOG.log(logging.WARNING if warn else logging.INFO, "a field of the Fuel UI is ignored: %s", error)
+        _LOG.log(logging.WARNING if warn else logging.INFO, "ignoring an invalid field in the Fuel UI: %s", error)
     return build_layer(section.origin, attributes, section.metadata, section.master_ip or master_ip)

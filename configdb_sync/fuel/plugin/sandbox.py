@@ -1,7 +1,8 @@
 """Predict whether a service can use a file or an address from inside its systemd unit (U3).
 
-The units run as root without capabilities, with a private ``/tmp`` and a read-only system. What root can do in a shell
-therefore proves nothing, and systemd 219 cannot run a single command with a unit's restrictions.
+The units run as root, but without capabilities, with a private ``/tmp`` and with read-only system directories. A path
+that works in a root shell may therefore fail in the service. Access cannot be tested directly, because systemd 219
+cannot run an individual command with a unit's restrictions.
 """
 
 from __future__ import annotations
@@ -18,16 +19,20 @@ from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.web.service import bind
 
 _PRIVATE_DIRECTORIES = ("tmp", "var/tmp")
-"""What ``PrivateTmp`` replaces."""
+"""The directories that systemd's ``PrivateTmp`` replaces with private ones."""
 _READ_ONLY_DIRECTORIES = ("usr", "boot", "etc", "home", "root", "run/user")
-"""What ``ProtectSystem=full`` and ``ProtectHome=read-only`` protect."""
+"""The directories that systemd's ``ProtectSystem=full`` and ``ProtectHome=read-only`` make read-only."""
 _PRIVILEGED_PORTS = range(1, 1024)
 
 
 def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/")) -> None:
-    """Raise ``SettingsError`` unless a service can read a file or, with ``writable``, create files in a directory.
+    """Raise ``SettingsError`` if a service could not access ``path`` from inside its systemd unit.
 
-    ``setting`` names the path in the error. ``root`` is the machine's root directory.
+    Args:
+        setting: The name of the setting, for the error message.
+        path: The file or directory to check.
+        writable: If true, the service must be able to create files in ``path``. Otherwise, it must be able to read it.
+        root: The machine's root directory.
     """
     if not path.is_absolute():
         raise SettingsError(f"{setting} is a relative path", hint="use an absolute path")
@@ -43,20 +48,22 @@ def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/
 
     for directory in protected_directories:
         if real_path.is_relative_to(root / directory):
-            raise SettingsError(f"{problem}, because its unit protects /{directory}", hint="use a path in /var/lib")
+            raise SettingsError(
+                f"{problem}, because its systemd unit protects /{directory}", hint="use a path in /var/lib"
+            )
     if not exists():
         raise SettingsError(f"{problem}, which does not exist", hint=missing_hint)
     modes = dict.fromkeys(real_path.parents, os.X_OK) | {real_path: needed_mode}
     for needed_path, mode in modes.items():
         if not _has_permission(needed_path.stat(), mode):
             raise SettingsError(
-                f"{problem}, because it runs without root's privileges",
-                hint=f"give the user root or the group root access to {needed_path}",
+                f"{problem}, because it runs as root but cannot bypass file permissions",
+                hint=f"give the root user or the root group access to {needed_path}",
             )
 
 
 def _has_permission(status: os.stat_result, mode: int) -> bool:
-    """Like ``os.access``, but only the permission bits count, even for root."""
+    """Check access like ``os.access``, but apply the permission bits even if the user is root."""
     if status.st_uid == os.geteuid():
         granted_mode = status.st_mode >> 6
     elif status.st_gid == os.getegid():
@@ -67,7 +74,11 @@ def _has_permission(status: os.stat_result, mode: int) -> bool:
 
 
 def check_address(setting: str, address: ListenAddress, running_pid: int | None) -> None:
-    """Raise ``SettingsError`` unless a service can listen on an address once its process ``running_pid`` has ended."""
+    """Raise ``SettingsError`` if a service could not listen on ``address``.
+
+    ``running_pid`` is the service's current process, if any. Ports that this process uses are treated as free, because
+    a restart releases them.
+    """
     if address.port in _PRIVILEGED_PORTS:
         raise SettingsError(f"{setting}: the service may not use port {address.port}", hint="use a port above 1023")
     own_ports = set()

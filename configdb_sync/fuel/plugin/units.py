@@ -22,7 +22,7 @@ TIMERS = {"watch": "configdb-sync-watch.timer"}
 
 
 def render_timer_drop_in(interval_seconds: float) -> str:
-    """Return the drop-in that sets the time from the end of one run of the service to the start of the next."""
+    """Return a systemd drop-in that makes a timer wait ``interval_seconds`` between runs of its service."""
     # An empty assignment resets all inherited timers, in every systemd version.
     return (
         "# Written by `configdb-sync admin services apply`.\n"
@@ -42,11 +42,13 @@ def compute_fingerprint(secret_key: bytes, config: Mapping[str, Any], file_conte
 
 @dataclass(frozen=True)
 class UnitState:
-    """The current state of a unit.
+    """The current state of a systemd unit.
 
-    ``failed`` includes a unit that is restarting after a failure. ``drop_in`` is the content of our drop-in, if any.
-    ``fingerprint`` identifies the configuration that the unit was started with, if known. ``last_run_failed`` is for
-    a timer, which stays active however often its service fails.
+    Attributes:
+        failed: Whether the unit has failed or is restarting after a failure.
+        drop_in: The content of the configdb-sync drop-in, if it exists.
+        fingerprint: A digest of the configuration that the unit was started with, if known.
+        last_run_failed: For a timer, whether the last run of its service failed. The timer itself remains active.
     """
 
     enabled: bool
@@ -59,7 +61,7 @@ class UnitState:
 
 @dataclass(frozen=True)
 class DesiredUnitState:
-    """The state that the settings file asks for."""
+    """The state that a systemd unit should have according to the settings file."""
 
     enabled: bool
     drop_in: str | None = None
@@ -102,7 +104,7 @@ def plan_steps(current: UnitState, desired: DesiredUnitState) -> tuple[UnitStep,
 
 
 _SYSTEMCTL_TIMEOUT_SECONDS = 330
-"""Longer than the units' ``TimeoutStartSec``."""
+"""The time limit for ``systemctl`` commands. It is longer than the units' ``TimeoutStartSec``."""
 DROP_IN_NAME = "configdb-sync.conf"
 
 
@@ -142,7 +144,7 @@ class Systemd:
         return int(self._get_property("MainPID", unit) or 0) or None
 
     def is_installed(self, unit: str) -> bool:
-        """Return whether systemd knows the unit."""
+        """Return whether systemd has loaded the unit."""
         return self._get_property("LoadState", unit) == "loaded"
 
     def read_drop_in(self, unit: str) -> str | None:

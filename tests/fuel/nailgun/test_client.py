@@ -132,8 +132,8 @@ def test_no_token_is_sent_if_authentication_is_disabled(small_nailgun: Nailgun, 
 
 
 def test_missing_credentials_error_names_the_settings(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U3: every release requires a login even for the version."""
-    with pytest.raises(AccessError, match=r"requires a login.*plugin's settings.*OS_USERNAME") as caught:
+    """U3: every release requires authentication even for the version."""
+    with pytest.raises(AccessError, match=r"requires authentication.*plugin's settings.*OS_USERNAME") as caught:
         create_client(nailgun.url, None).get_version()
     assert get_exit_code(caught.value) is ExitCode.ACCESS
     assert nailgun.requests == [("/api/version", None)]

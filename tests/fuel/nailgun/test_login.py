@@ -85,11 +85,13 @@ def test_keystone_on_nailguns_host_uses_the_same_ca_file(
     ca_file.touch()
     trust_settings: list[dict[str, object]] = []
 
-    def read_login(environ: object, *, default_ca: Path | None, ignore_hostname: bool, limits: object) -> FixedToken:
+    def create_keystone_session(
+        environ: object, *, default_ca: Path | None, ignore_hostname: bool, limits: object
+    ) -> FixedToken:
         trust_settings.append({"ca": default_ca, "ignore_hostname": ignore_hostname})
         return FixedToken("CANARY")
 
-    monkeypatch.setattr(authentication, "read_login", read_login)
+    monkeypatch.setattr(authentication, "create_keystone_session", create_keystone_session)
     for url in ("https://master.example:8443/keystone/v3", "https://elsewhere.example:5000/v3"):
         environ = ENVIRON | {"OS_AUTH_URL": url}
         with connect(NAILGUN, environ=environ, ca_file=ca_file) as client:

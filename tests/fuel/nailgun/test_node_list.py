@@ -8,11 +8,11 @@ import pytest
 
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import Roster, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import NailgunNodeList, get_skip_reason
 
 NODE = NailgunNode(46, "node-1.example.com", "ready", online=True, pending_deletion=False, roles=())
 OTHER = replace(NODE, id=47, fqdn="node-47.example.com", status="deploying")
-ROSTER = Roster("http://master:8000", 16, (NODE, OTHER))
+NODE_LIST = NailgunNodeList("http://master:8000", 16, (NODE, OTHER))
 
 
 @pytest.mark.parametrize("status", ["provisioned", "deploying", "ready", "error", "stopped"])
@@ -36,8 +36,8 @@ def test_unavailable_node_is_skipped_with_a_reason(change: dict[str, object], re
 
 
 def test_fqdn_lookup_ignores_case() -> None:
-    assert ROSTER.find_ids_by_fqdn("NODE-1.Example.com") == ("46",)
-    ROSTER.check_node_identity("46", "node-1.EXAMPLE.com")
+    assert NODE_LIST.find_ids_by_fqdn("NODE-1.Example.com") == ("46",)
+    NODE_LIST.check_node_identity("46", "node-1.EXAMPLE.com")
 
 
 @pytest.mark.parametrize(
@@ -52,15 +52,15 @@ def test_fqdn_lookup_ignores_case() -> None:
 )
 def test_facts_that_contradict_nailgun_raise_node_error(uid: str, fqdn: str | None, reason: str) -> None:
     with pytest.raises(NodeError, match=reason):
-        ROSTER.check_node_identity(uid, fqdn)
+        NODE_LIST.check_node_identity(uid, fqdn)
 
 
 def test_duplicate_fqdn_is_an_error_for_both_nodes() -> None:
-    roster = Roster("http://master:8000", 16, (NODE, replace(OTHER, fqdn=NODE.fqdn)))
+    node_list = NailgunNodeList("http://master:8000", 16, (NODE, replace(OTHER, fqdn=NODE.fqdn)))
     for uid in ("46", "47"):
         with pytest.raises(NodeError, match="46 and 47"):
-            roster.check_node_identity(uid, NODE.fqdn)
+            node_list.check_node_identity(uid, NODE.fqdn)
 
 
 def test_statuses_are_keyed_by_node_id() -> None:
-    assert ROSTER.statuses == {"46": "ready", "47": "deploying"}
+    assert NODE_LIST.statuses == {"46": "ready", "47": "deploying"}

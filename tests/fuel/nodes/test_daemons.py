@@ -227,7 +227,7 @@ def test_reader_has_the_files_of_its_command_line_in_order(shell: RootedShell, c
     (reader,) = file.readers
     sources = [(Path(source.path).name, source.lines.get("DEFAULT/debug")) for source in file.list_sources(reader)]
     assert sources == [("x", None), ("2.conf", ("2",)), ("1.conf", None), (config.name, ("own",)), ("a.conf", ("a",))]
-    assert file.problems == [f"{root}/x is missing, or is not a regular file (a file of nova-x)"]
+    assert file.problems == [f"{root}/x is missing, or is not a regular file (read by nova-x)"]
 
 
 def test_reader_without_arguments_also_reads_the_file_of_its_name(shell: RootedShell, config: Path) -> None:

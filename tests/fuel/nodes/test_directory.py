@@ -261,7 +261,7 @@ def test_failed_create_leaves_no_directory(tmp_path: Path, monkeypatch: pytest.M
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "link", raise_disk_full)
-    with pytest.raises(NodeFileError, match=r"cannot be written: No space left on device \(free space"):
+    with pytest.raises(NodeFileError, match=r"cannot be written: No space left on device \(free up space"):
         open_nodes(tmp_path).write("46", "override/node/a.yaml", NEW_CONTENT, None)
     assert snapshot_tree(tmp_path) == before
 
@@ -351,7 +351,7 @@ def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -
     before = snapshot_tree(small_disk)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
-            NodeFileError, match=f"node 46, file {path}: cannot be written: No space left on device .free space"
+            NodeFileError, match=f"node 46, file {path}: cannot be written: No space left on device .free up space"
         ):
             nodes.write("46", path, b"#" * 100_000, expected)
         assert snapshot_tree(small_disk) == before
@@ -367,7 +367,7 @@ def test_read_only_file_system_error_has_a_hint(small_disk: Path) -> None:
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
             NodeFileError,
-            match=f"node 46, file {path}: cannot be written: Read-only file system .*copy the trees",
+            match=f"node 46, file {path}: cannot be written: Read-only file system .*copy the node directories",
         ):
             nodes.write("46", path, NEW_CONTENT, expected)
 

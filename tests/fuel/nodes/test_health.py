@@ -102,7 +102,7 @@ def test_all_checked_rows_of_a_backend_must_be_up(status: str, mark: str | None,
 
 def test_check_that_saw_nothing_is_not_reported_as_done() -> None:
     health = parse(haproxy=HEADER, apache="9\n000 horizon\n401 placement_wsgi")
-    assert health.unchecked.keys() == {"HAProxy's rows", "Apache's applications"}
+    assert health.unchecked.keys() == {"HAProxy backends", "Apache applications"}
     assert (set(health.healthy), set(health.unhealthy)) == ({"apache:apache2", "apache:placement_wsgi"}, set())
 
 

@@ -114,7 +114,7 @@ def apache(node: Container, needs_apache: None, needs_curl: None) -> Container:
     node.run("mkdir /var/log/apache2")
     assert node.check_health().unhealthy == {"apache:apache2"}
     assert node.restart("apache2") == {"apache2"}
-    node.wait_for_health(lambda health: "Apache's applications" in health.checked)
+    node.wait_for_health(lambda health: "Apache applications" in health.checked)
     return node
 
 
@@ -160,7 +160,7 @@ def test_haproxy_is_asked_about_this_node_only(node: Container, monkeypatch: pyt
 
     node.run(f"kill -STOP {haproxy_pid}")
     monkeypatch.setattr(services, "CHECK_SECONDS", 10)
-    assert node.check_health().unchecked == {**before.unchecked, "HAProxy's rows": "the command timed out"}
+    assert node.check_health().unchecked == {**before.unchecked, "HAProxy backends": "the command timed out"}
 
 
 @pytest.mark.needs("mcollective")

@@ -64,7 +64,9 @@ class Node:
 
     def keep(self, untouched: Collection[str] = (), kept: Collection[str] = ()) -> NodeError | None:
         titles = {"nova_config": untouched, "heat_config": untouched}
-        return self.shell.services.keep_files({NODE: titles}, {NODE: [("nova_config", title) for title in kept]})[NODE]
+        return self.shell.services.back_up_files({NODE: titles}, {NODE: [("nova_config", title) for title in kept]})[
+            NODE
+        ]
 
     def write(self, writes: Writes) -> NodeError | None:
         options = {(name, title): texts for name in ("nova_config", "heat_config") for title, texts in writes.items()}
@@ -187,9 +189,9 @@ def test_lines_that_version_0_1_1_has_kept_are_restored(node: Node) -> None:
 
 def test_nothing_is_removed_without_a_copy(node: Node) -> None:
     node.keep(["DEFAULT/debug"])
-    node.shell.services.keep_files({NODE: {}}, {})
-    assert "were not kept" in get_message(node.restore(TITLES))
-    assert "were not kept" in get_message(node.write({"DEFAULT/debug": None}))
+    node.shell.services.back_up_files({NODE: {}}, {})
+    assert "has no backup of" in get_message(node.restore(TITLES))
+    assert "has no backup of" in get_message(node.write({"DEFAULT/debug": None}))
     assert (node.path.read_text(), node.read("DEFAULT/debug").originals) == (TEXT, {})
 
 

@@ -246,7 +246,7 @@ def test_silent_pacemaker_matters_only_where_it_is_configured() -> None:
         node.write("/var/lib/pacemaker/cib/cib.xml", build_configuration())
         health = node.check_health()
         assert health.unhealthy == {MEMBERSHIP}
-        assert "Pacemaker's resources" in health.unchecked
+        assert "Pacemaker resources" in health.unchecked
         assert "which programs Pacemaker runs" in str(node.restart("heat-engine"))
 
 

@@ -119,7 +119,7 @@ def test_backend_needs_a_new_heartbeat_and_no_error_in_the_log(node: Container) 
     )
     config = f"[DEFAULT]\nenabled_backends = LVM-backend, other\n[LVM-backend]\nbackend_host = {shared_host}\n"
     start_daemon(node, "cinder-volume", config + DATABASE)
-    assert read_states(node, "volume") == dict.fromkeys(("LVM-backend", "other"), "it sends no heartbeat")
+    assert read_states(node, "volume") == dict.fromkeys(("LVM-backend", "other"), "no recent heartbeat")
 
     run_sql(node, "UPDATE services SET updated_at = UTC_TIMESTAMP() + INTERVAL 1 DAY")
     log = (require_data() / "recorded/services/log-errors.txt").read_text()

@@ -193,7 +193,7 @@ def test_directory_symlinks_are_followed_by_another_command(tmp_path: Path) -> N
     }
     assert get_error_messages(snapshot) == {
         "nowhere/": "cannot be read: No such file or directory",
-        "plugins/deep/b.yaml": "the path resolves to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
+        "plugins/deep/b.yaml": "the path resolves to the same file as plugins/a.yaml (/etc/elsewhere/a.yaml)",
         "plugins/deep/back/": "the symlink points to one of its parent directories",
         "round/": "the symlink points to one of its parent directories",
     }

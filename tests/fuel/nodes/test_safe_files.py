@@ -33,7 +33,7 @@ def shell() -> Iterator[RootedShell]:
     with tempfile.TemporaryDirectory(dir="/tmp") as directory:
         shell = create_shell(Path(directory))
         prepare(shell, FILES)
-        assert shell.services.keep_files({NODE: {"nova_config": ["DEFAULT/debug"]}}, {}) == {NODE: None}
+        assert shell.services.back_up_files({NODE: {"nova_config": ["DEFAULT/debug"]}}, {}) == {NODE: None}
         yield shell
 
 
@@ -74,7 +74,7 @@ def test_file_that_the_user_has_put_in_place_is_refused(shell: RootedShell, scri
 
 def test_private_file_is_not_kept_for_a_later_rollback(shell: RootedShell) -> None:
     prepare(shell, "ln -sf $root/private $conf")
-    assert "cannot read" in get_message(shell.services.keep_files({NODE: {"nova_config": ()}}, {})[NODE])
+    assert "cannot read" in get_message(shell.services.back_up_files({NODE: {"nova_config": ()}}, {})[NODE])
 
 
 @pytest.mark.parametrize(

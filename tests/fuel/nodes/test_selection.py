@@ -7,12 +7,12 @@ from dataclasses import dataclass, field, replace
 
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import Roster
+from configdb_sync.fuel.nailgun.node_list import NailgunNodeList
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot, SkippedNode
 from configdb_sync.fuel.nodes.selection import SelectedNodes
 
 NODE = NailgunNode(1, "node-1.x", "ready", online=True, pending_deletion=False, roles=())
-ROSTER = Roster(
+NODE_LIST = NailgunNodeList(
     "http://master:8000",
     5,
     (NODE, replace(NODE, id=2, fqdn="node-2.x", online=False), replace(NODE, id=10, fqdn="node-10.x")),
@@ -44,7 +44,7 @@ class FakeNodes:
 
 def test_without_member_ids_unlisted_nodes_are_read_too() -> None:
     source = FakeNodes()
-    selection = SelectedNodes(source, ROSTER)
+    selection = SelectedNodes(source, NODE_LIST)
     assert selection.location == "somewhere"
     assert selection.list_ids() == ["1", "2", "10", "30"]
     outcomes = list(selection.read(selection.list_ids()))
@@ -63,7 +63,7 @@ def test_without_member_ids_unlisted_nodes_are_read_too() -> None:
 
 def test_nodes_of_other_environments_are_ignored() -> None:
     source = FakeNodes()
-    selection = SelectedNodes(source, ROSTER, ROSTER.by_id)
+    selection = SelectedNodes(source, NODE_LIST, NODE_LIST.by_id)
     assert selection.list_ids() == ["1", "2", "10"]
     list(selection.read(selection.list_ids()))
     assert source.read_ids == ["1"]
@@ -71,8 +71,8 @@ def test_nodes_of_other_environments_are_ignored() -> None:
 
 def test_source_is_not_read_if_all_nodes_are_skipped() -> None:
     source = FakeNodes()
-    offline_node = ROSTER.by_id["2"]
-    selection = SelectedNodes(source, Roster("x", 5, [offline_node]), {"2"})
+    offline_node = NODE_LIST.by_id["2"]
+    selection = SelectedNodes(source, NailgunNodeList("x", 5, [offline_node]), {"2"})
     assert [
         outcome.node_id for outcome in selection.read(selection.list_ids()) if isinstance(outcome, NodeSnapshot)
     ] == ["2"]

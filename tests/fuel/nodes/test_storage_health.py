@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items
+from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_degraded_items
 from configdb_sync.fuel.nodes.health import CHECKS, HealthSample, get_program, parse_health
 from configdb_sync.fuel.nodes.remote.command_output import CommandOutput
 from configdb_sync.fuel.nodes.remote.commands import load_script
@@ -108,7 +108,7 @@ def test_mongodb_member_must_have_joined(tmp_path: Path, setting: str, reply: st
 )
 def test_down_osd_blocks_only_nodes_with_a_working_one(role: str, own: HealthSample, expected: set[str]) -> None:
     peer = HealthSample({"ceph:osd.1": "9"}, frozenset({"ceph:osd.2"}))
-    assert find_weak_items(own, frozenset({role}), peer, frozenset({"controller", "ceph-osd"})) == expected
+    assert find_degraded_items(own, frozenset({role}), peer, frozenset({"controller", "ceph-osd"})) == expected
 
 
 def test_other_controllers_must_keep_their_monitors() -> None:

@@ -113,7 +113,7 @@ def test_file_with_two_paths_is_read_once(tmp_path: Path) -> None:
     assert sorted(snapshot.files) == ["astute.yaml", "globals.yaml"]
     assert (
         snapshot.errors["alias.yaml"].message
-        == "the path resolves to the same file as globals.yaml, /etc/hiera/globals.yaml"
+        == "the path resolves to the same file as globals.yaml (/etc/hiera/globals.yaml)"
     )
     assert "same file as astute.yaml" in snapshot.errors["zz.yaml"].message
 

@@ -45,7 +45,7 @@ def load_settings(environment_id: int | None = 5) -> Settings:
     return session.open_session({}, environment_id=environment_id, ask_nailgun=False).settings
 
 
-def load_login() -> tuple[str | None, ...]:
+def load_keystone_session() -> tuple[str | None, ...]:
     return tuple(map(load_settings().login.get, ("OS_USERNAME", "OS_PASSWORD", "OS_PROJECT_NAME")))
 
 
@@ -85,7 +85,7 @@ def test_client_login_yields_to_another_and_never_leaves_the_master(
     save_form(master_root, **fields)
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    assert load_login() == expected
+    assert load_keystone_session() == expected
 
 
 def test_client_without_a_login_leaves_nailgun_unused(master_root: Path) -> None:

@@ -15,7 +15,7 @@ from configdb_sync.fuel.plugin.fuel_settings import (
     PluginSection,
     _extract_top_level_blocks,
     build_no_nailgun_error,
-    drop_nailgun_without_login,
+    drop_nailgun_without_credentials,
     load_plugin_layers,
 )
 from tests.support.fixtures import require_data
@@ -56,7 +56,7 @@ def load_settings(master: Master, *, staged: bool, nailgun_section: PluginSectio
 
     package = master.root / "elsewhere/configdb_sync"
     layers = load_plugin_layers(master, package, 5, staged=staged, fetch_from_nailgun=fetch_section)
-    return drop_nailgun_without_login(read_settings({}, {}, None, layers), layers)
+    return drop_nailgun_without_credentials(read_settings({}, {}, None, layers), layers)
 
 
 @pytest.mark.parametrize(
@@ -108,8 +108,8 @@ def test_nailgun_is_not_used_without_a_user(master: Master) -> None:
     write_master_file(master, "etc/fuel/cluster/5/astute.yaml", text)
     settings = load_settings(master, staged=True)
     assert (settings.configdb, settings.nailgun) == ("embedded", None)
-    assert "no user" in settings.origins["nailgun"]
-    assert "no user to log in to Nailgun" in str(build_no_nailgun_error(settings))
+    assert "no credentials" in settings.origins["nailgun"]
+    assert "no credentials are configured for Nailgun" in str(build_no_nailgun_error(settings))
 
 
 def test_yaml_alias_to_another_top_level_block_is_resolved(master: Master) -> None:

@@ -46,7 +46,7 @@ _HEADER = b"configdb-sync 1"
 _TRAILER = b"end"
 _RECORDS_PER_ENTRY = 4
 _MAX_RECORD_BYTES = 4400
-"""Linux allows paths of 4096 bytes. The rest is for the file's metadata."""
+"""The maximum size of a listing record: the Linux path limit of 4096 bytes, plus room for the file's metadata."""
 _MAX_PATH_DEPTH = 100
 _STATE_PATTERN = re.compile(
     rb"(?P<kind>.) (?P<mode>[0-7]{1,4}) (?P<owner>\d{1,10}) (?P<group>\d{1,10}) (?P<size>\d{1,19}) "
@@ -111,7 +111,7 @@ def split_lines(content: bytes) -> list[str]:
 
 
 def match_lines(pattern: re.Pattern[str], lines: list[str]) -> list[re.Match[str]]:
-    """Return the match of each line. Raises ``OutputError`` if one does not match."""
+    """Match every line against ``pattern`` and return the matches. Raises ``OutputError`` on a mismatch."""
     matches = [match for line in lines if (match := pattern.fullmatch(line))]
     if len(matches) != len(lines):
         raise OutputError("a line is malformed")
@@ -119,7 +119,7 @@ def match_lines(pattern: re.Pattern[str], lines: list[str]) -> list[re.Match[str
 
 
 def split_check_outputs(lines: list[str], names: Collection[str]) -> dict[str, CommandOutput]:
-    """Split the output of ``health.sh`` into those of the named checks. Raises ``ValueError``."""
+    """Split the combined output of ``health.sh`` by check name. Raises ``ValueError`` if it is malformed."""
     matches = match_lines(_CHECK_LINE_PATTERN, lines)
 
     def read(name: str, stream: str) -> bytes:
@@ -191,12 +191,14 @@ def _parse_file_state(text: bytes) -> FileState:
 
 @dataclass
 class FileListing:
-    """The entries below some directories, keyed by absolute path.
+    """A parsed directory listing from a node. All paths are absolute.
 
-    ``targets`` holds the resolved paths of symlinks and of the listed directories, and is empty for a dangling link.
-    ``digests`` holds the hex SHA-256 of each regular ``*.yaml`` file. ``contents`` holds the files that were printed
-    and match their digest. ``hiera_yaml`` is None if that file is missing or too large. ``option_paths``
-    are the services' files that exist.
+    Attributes:
+        targets: The resolved path of each symlink and each listed directory. The value is empty for a dangling link.
+        digests: The hex SHA-256 digest of each regular ``*.yaml`` file.
+        contents: The content of each file that was included in the output and matches its digest.
+        hiera_yaml: The content of ``hiera.yaml``, or None if that file is missing or too large.
+        option_paths: The service configuration files that exist on the node.
     """
 
     is_complete: bool = False
@@ -249,7 +251,10 @@ class _ListingParser:
         return self._listing
 
     def _read_path_record(self, terminator: bytes = b"\0") -> bytes:
-        """Return the next record that holds a path. A small reply can expand to millions, so they are limited."""
+        """Return the next record that contains a path.
+
+        The number of records is limited, because a small compressed reply can expand to millions of them.
+        """
         self._record_count += 1
         if self._listing.path_count > self._max_entries or self._record_count > _RECORDS_PER_ENTRY * self._max_entries:
             raise OutputError(f"the Hiera directory has more than {self._max_entries} entries")
@@ -344,8 +349,10 @@ class ChunkedDownload:
         return self.content is None and self.error is None
 
     def feed(self, chunk: FileChunk, lines: Sequence[bytes]) -> None:
-        """Add a chunk from its output lines, or fail or restart the download if they require it. Raises
-        ``OutputError``.
+        """Process the output lines for one chunk.
+
+        The download restarts if the file has changed, and fails if the file cannot be read. Raises ``OutputError`` if
+        the lines are malformed.
         """
         state_before, digest, encoded_content, state_after, encoded_error = lines
         if not state_before:
@@ -382,7 +389,7 @@ class ChunkedDownload:
             self._restart()
 
     def _restart(self) -> None:
-        """Discard the received chunks and use up one attempt. Sets ``error`` if it was the last."""
+        """Discard the received chunks and use up one attempt. Sets ``error`` if no attempts remain."""
         self.attempts_left -= 1
         self.received_chunks, self.received_bytes, self.state = [], 0, None
         if self.attempts_left <= 0:

@@ -1,8 +1,8 @@
-"""Builds the shell commands that run on nodes from the files in ``scripts`` (U8, U10).
+"""Builds the shell commands that run on nodes, using the files in the ``scripts`` directory (U8, U10).
 
-They need only what Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils and gzip. Every command runs
-under ``timeout``, because the agent leaves a command running when it gives up on it. Commands never contain file
-content, because they are visible in ``ps`` and in the node's log.
+The commands require only tools that Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils and gzip.
+Every command runs under ``timeout``, because the MCollective agent does not kill a command that times out. Commands
+never contain file content, because they are visible in ``ps`` and in the node's log.
 """
 
 from __future__ import annotations
@@ -29,7 +29,10 @@ MAX_OUTPUT_BYTES = 1_900_000
 """The output limit of a read command. It is a multiple of 4 for base64 and keeps the message below 2 MB."""
 
 MAX_CHUNK_BATCH_BYTES = 1_300_000
-"""The total size of the chunks in one command. In base64, they fit in a message even if they are incompressible."""
+"""The maximum total size of the chunks that one command reads.
+
+This amount of data fits in one message after base64 encoding, even if it is incompressible.
+"""
 
 MAX_ARGUMENT_BYTES = 90_000
 """The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
@@ -39,7 +42,7 @@ _STANDALONE_SCRIPTS = frozenset(
     {"read", "chunks", "ruby", "python", "inbox", "health", "puppet", "options-lists", "quorum"}
 )
 _LIBRARIES = {"health": "daemons", "restart": "daemons"}
-"""The functions that a script needs, by the first word of its name. The default is ``common.sh``."""
+"""The shell library to prepend to a script, by the first word of the script's name. The default is ``common.sh``."""
 
 
 @dataclass(frozen=True)
@@ -67,8 +70,8 @@ class CommandBuilder:
     def build_read_command(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
         """Return a command that prints ``hiera.yaml`` and the settings files below ``directories``.
 
-        It also names the services' files that exist. If ``contents`` is false, the settings files are only listed.
-        ``parse_listing`` parses the output.
+        The command also reports which service configuration files exist. If ``contents`` is false, the settings files
+        are listed without their contents. Use ``parse_listing`` to parse the output.
         """
         hiera_yaml_paths = [self.root + path for path in HIERA_YAML_PATHS]
         print_command = "cat" if contents else "true"
@@ -93,7 +96,10 @@ class CommandBuilder:
     def build_begin_replace_command(
         self, file: NodeFile, temp_name: str, part_names: Sequence[str], required_link: str = ""
     ) -> str:
-        """Return a command that prepares to replace ``file``. A ``required_link`` must point to the file."""
+        """Return a command that prepares to replace ``file``.
+
+        If ``required_link`` is given, the command verifies that this symlink points to the file.
+        """
         return self.build_command(
             "replace-begin",
             *self._build_file_arguments(file),
@@ -141,7 +147,7 @@ class CommandBuilder:
         return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
 
     def build_command(self, script_name: str, *arguments: str | bytes | int) -> str:
-        """Return the command that runs one of the scripts, which documents its arguments."""
+        """Return the command that runs a script. Each script documents its arguments in its header comment."""
         string_arguments = [
             argument.decode("utf-8") if isinstance(argument, bytes) else str(argument) for argument in arguments
         ]

@@ -1,6 +1,7 @@
-"""Build and read the calls of the Python programs in ``scripts``, which run on nodes (U38, U40). No I/O with a node.
+"""Package the Python programs in ``scripts`` to run on nodes, and parse their replies (U38, U40).
 
-The programs use the oslo.config and the services that a node has installed. Nothing is copied to its disk.
+The programs use the oslo.config library and the services that are installed on the node. They are passed on the command
+line and are never written to the node's disk. This module does not communicate with nodes itself.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from configdb_sync.errors import NodeError
 T = TypeVar("T")
 
 UPLOAD_FILE = "upload.json"
-"""The file in a call's private directory for what must not be seen in the process list."""
+"""The name of the file that passes option values to a program, so that they do not appear in the process list."""
 
 _SHARED_MODULES = ("texts", "safe_files", "ini_file", "entry_point")
 _MODULES = {
@@ -30,7 +31,10 @@ _MODULES = {
     "read": ("daemons", "read_files"),
     **dict.fromkeys(("keep", "write", "restore"), ("daemons", "read_files", "edit_files")),
 }
-"""The further modules of each action. The last one has the function of that name."""
+"""The modules that each action needs in addition to ``_SHARED_MODULES``.
+
+The last module defines a function with the same name as the action.
+"""
 
 _LOADER = """\
 import sys, types
@@ -49,7 +53,10 @@ class _Reply(msgspec.Struct, Generic[T]):
 
 @functools.cache
 def _build_program(names: tuple[str, ...], statement: str) -> str:
-    """Return a program that loads some modules and runs a statement, in which ``module`` is the last of them."""
+    """Return a compressed program that loads the named modules and then runs ``statement``.
+
+    The statement can refer to the last loaded module as ``module``.
+    """
     directory = files(__package__) / "scripts"
     modules = [(name, (directory / f"{name}.py").read_text(encoding="ascii")) for name in names]
     source = _LOADER.format(modules=modules, statement=statement)
@@ -57,10 +64,11 @@ def _build_program(names: tuple[str, ...], statement: str) -> str:
 
 
 def build_node_layout() -> dict[str, Any]:
-    """Return what ``daemons.py`` needs to know about a node, as a JSON object (U41).
+    """Return the service names and system paths that ``daemons.py`` uses to find daemons on a node (U41).
 
-    ``services`` has each service by the name of its user, with the programs whose names do not begin with that name
-    and a hyphen. The other entries are the paths at which processes, supervisors and network namespaces are found.
+    The ``services`` entry is keyed by each service's system user, such as ``nova``. Programs with a matching prefix,
+    such as ``nova-api``, are recognized automatically, so the values list only the service's other programs. The
+    remaining entries are the paths for finding processes, supervisors and network namespaces.
     """
     services: dict[str, list[str]] = {file.project: [] for file in OPTION_FILES.values()}
     for file in OPTION_FILES.values():
@@ -77,17 +85,20 @@ def build_node_layout() -> dict[str, Any]:
 
 
 def build_daemons_arguments() -> list[str]:
-    """Return the first arguments of ``health.sh`` and ``restart.sh``, with which they run ``daemons.py`` (U41)."""
+    """Return the leading arguments for ``health.sh`` and ``restart.sh``: ``daemons.py`` and the node layout (U41)."""
     return [_build_program(("texts", "daemons"), "module.main()"), json.dumps(build_node_layout())]
 
 
 def build_probes_program() -> str:
-    """Return the argument with which ``health.sh`` runs ``probes.py`` (U43)."""
+    """Return the ``probes.py`` program, encoded as an argument for ``health.sh`` (U43)."""
     return _build_program(("texts", "safe_files", "ini_file", "daemons", "read_files", "probes"), "module.main()")
 
 
 def build_call_arguments(action: str, requests: Iterable[object], inbox: str = "") -> list[str]:
-    """Return the arguments of ``python.sh``. The requests must contain no value."""
+    """Return the arguments for ``python.sh``.
+
+    The requests are visible in the node's process list, so they must not contain option values.
+    """
     program = _build_program((*_SHARED_MODULES, *_MODULES[action]), _CALL_ACTION)
     return [action, inbox, program, *map(json.dumps, requests)]
 

@@ -1,7 +1,7 @@
-"""A state machine that reads one node over the bus. It does no I/O itself.
+"""A state machine that reads one node's files over the message bus. It performs no I/O itself.
 
-A typical node needs one command. Symlinked directories, output that exceeds one reply, and files that change during the
-read need more.
+A typical node is read with one command. Additional commands are needed if a directory is a symlink, the output does not
+fit in one reply, or a file changes during the read.
 """
 
 from __future__ import annotations
@@ -152,7 +152,10 @@ class RemoteNodeReader:
         return links
 
     def _check_directory_entry(self, relative_path: str, path: bytes, listing: FileListing) -> bool:
-        """Record an error if ``path`` is an unlistable directory. Return whether it is a symlink still to be listed."""
+        """Return whether ``path`` is a symlinked directory that still has to be listed.
+
+        If ``path`` is a directory that cannot be listed, record an error.
+        """
         state = listing.entries.get(path)
         if state is not None and state.kind not in {"d", "l"}:
             return False

@@ -38,17 +38,17 @@ from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
 from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, WritablePaths
 
 # A write command prints a status word with optional details, and sometimes a path on a second line.
-_REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
+_REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z_]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
 _WRITTEN_FILE_PATTERN = re.compile(rb"(?P<mode>[0-7]{1,4}) (?P<owner>\d+) (?P<group>\d+) (?P<sha256>[0-9a-f]{64})")
 _RETRY_HINT = "run the command again"
 _ERRORS_BY_STATUS = {
     "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
     "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
-    "unsettled": (
+    "flush_failed": (
         "the file was changed, but flushing it to the node's disk failed",
         "check the disk, then run the command again",
     ),
-    "undressed": (
+    "attributes_differ": (
         "cannot preserve the file's owner, group, mode or SELinux label",
         "check the file's attributes on the node",
     ),
@@ -117,7 +117,10 @@ class RemoteFileWriter:
         self._run_command(self.commands.build_remove_command(expected), "gone", action="removed")
 
     def _generate_temp_name(self, target: str) -> str:
-        """Return a temporary name whose hash prefix lets a later write of ``target`` find and remove leftovers."""
+        """Return a name for the temporary directory.
+
+        The name includes a hash of ``target``, so that a later write of the same file can find and remove leftovers.
+        """
         return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
 
     def _upload_parts(self, parts: Mapping[str, bytes], directory: str, temp_name: str, path: str) -> None:

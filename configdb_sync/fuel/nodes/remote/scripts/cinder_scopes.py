@@ -1,8 +1,8 @@
-"""Find the sections from which the installed Cinder reads its options (U38). This runs on a node.
+"""Determine which sections the installed Cinder reads each option from (U38). This module runs on a node.
 
-Up to Ocata, Cinder lists the options of its drivers under ``DEFAULT``, although a backend reads only its own section.
-No declaration tells them from the other options. The source does: a driver reads ``self.configuration.NAME``, and
-whatever uses ``DEFAULT`` reads ``CONF.NAME``.
+Up to Ocata, Cinder lists driver options under ``DEFAULT``, although each backend reads them only from its own section.
+The option declarations do not distinguish driver options from other options, so this module searches Cinder's source
+code. Drivers read ``self.configuration.NAME``, while code that uses the ``DEFAULT`` section reads ``CONF.NAME``.
 """
 
 import os
@@ -13,13 +13,13 @@ DECLARATION = re.compile(r"""Opt\(\s*['"](\w+)""")
 DEFAULT_READ = re.compile(r"""CONF(?:\.get\(\s*['"]|\.\s*|\[['"]|,\s*['"])(\w+)""")
 BACKEND_READ = re.compile(r"""configuration(?:\.safe_get\(\s*['"]|\.\s*|,\s*['"])(\w+)""")
 
-# The zone manager reads zoning_mode from DEFAULT in the way of a driver. In a backend's section, host is the
-# deprecated name of backend_host.
+# The source code search misclassifies these options. The zone manager accesses "zoning_mode" like a driver option, but
+# reads it from DEFAULT. In a backend section, "host" is the deprecated name of "backend_host".
 IRREGULAR_NAMES = ("zoning_mode", "host", "backend_host")
 
 
 def read_modules(package_directory):
-    """Yield the relative path and the source of each module of a package, without its tests."""
+    """Yield the relative path and source code of each module in a package, excluding tests."""
     for directory, subdirectories, names in os.walk(package_directory):
         subdirectories[:] = [name for name in subdirectories if name != "tests"]
         for name in names:

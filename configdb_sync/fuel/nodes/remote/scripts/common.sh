@@ -1,5 +1,5 @@
-# Shared by all scripts that write. Each prints a status line that starts with "configdb-sync 1". The scripts work
-# inside the file's physical directory (cd -P), so that it cannot be swapped for another one.
+# Functions shared by the scripts that write files. Each script prints a status line that starts with "configdb-sync 1".
+# The scripts change into the file's physical directory (cd -P), so that the directory cannot be swapped while they run.
 umask 077
 MARKER=.configdb-sync.directory
 finish() {
@@ -24,7 +24,8 @@ enter_directory() {
     cd -P -- "${directory:-/}" && [ "$(pwd -P)" = "${directory:-/}" ] || finish changed
     [ -f "./$name" ] && [ ! -L "./$name" ] || finish changed
 }
-# Remove staging directories of killed runs: immediately for the same file, after ten minutes for other files.
+# Remove staging directories that killed processes left behind. Directories for the same file are removed immediately,
+# and directories for other files once they are ten minutes old.
 remove_stale() {
     prefix=${staging%????????.tmp}
     for stale in "$prefix"????????.tmp; do
@@ -43,7 +44,7 @@ create_staging() {
 # Set "$new" to a path that only this process writes. A command that was resent can run at the same time as the
 # original, and must not truncate the file that the original has verified and is about to install.
 choose_new_path() { new=./$staging/new.$$; }
-# Print the gzip stream that the uploaded parts contain. Errors are hidden, so that they cannot obscure that of gzip.
+# Print the gzip stream from the uploaded parts. Errors are suppressed so that they do not hide gzip's error message.
 decode_parts() { (cd -- "./$staging" && cat -- "$@" | base64 -d) 2>/dev/null; }
 # Unpack the uploaded parts into "$new" and verify the digest.
 unpack_parts() {
@@ -66,9 +67,9 @@ fsync_path() {
         ;;
     esac
 }
-# Always sync before reporting "written", because an earlier attempt may have been killed before it synced.
+# Always flush before reporting "written", because an earlier attempt may have been killed before it could flush.
 report_written() {
-    fsync_path . || finish unsettled
+    fsync_path . || finish flush_failed
     finish written "$(stat -c '%a %u %g' -- "./$name")" "$(digest "./$name")"
 }
 # Remove the empty directories between "$base" and "$path" that we created.

@@ -23,10 +23,10 @@ if ! ln -T -- "$new" "./$name"; then
     roll_back failed
 fi
 rm -rf -- "./$staging"
-! has_selinux || ! restorecon -- "./$name" || fsync_path "./$name" || finish unsettled
+! has_selinux || ! restorecon -- "./$name" || fsync_path "./$name" || finish flush_failed
 # The parent directories may be new too.
 parent=$path
 while parent=${parent%/*} && [ "${#parent}" -ge "${#base}" ]; do
-    fsync_path "$parent" || finish unsettled
+    fsync_path "$parent" || finish flush_failed
 done
 report_written

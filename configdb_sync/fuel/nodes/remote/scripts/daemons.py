@@ -1,7 +1,7 @@
-"""Decide which processes are the daemons of OpenStack's services (U41). This runs on a node, under Python 2.7 or 3.
+"""Identify the processes that are OpenStack daemons (U41). This module runs on a node, under Python 2.7 or 3.
 
-Any user can give a process any name and any arguments, so a command line proves nothing. A process is a daemon only if
-it has both a supervisor and the right owner:
+A command line cannot be trusted, because any user can start a process with any name and arguments. A process is treated
+as a daemon only if it has both a supervisor and the expected owner:
 
 ==================  =====================================================  ==========================
 supervisor          the process is                                         its owner is
@@ -12,11 +12,11 @@ Apache              a child of Apache's main process                       the s
 Pacemaker           a child of process 1, and a resource runs the program  the service's user
 ==================  =====================================================  ==========================
 
-Fuel's resource agents start a daemon in the background and exit, which is why its parent is process 1. A SysV script
-does the same, so a running job without a main process is treated like a resource.
+Fuel's resource agents start a daemon in the background and exit, so the daemon's parent is process 1. SysV scripts do
+the same, so a running job without a main process is treated like a Pacemaker resource.
 
-The readers of a file, the restarts and the health checks all use this definition. ``layout`` is always the result of
-``build_node_layout`` in ``fuel/nodes/remote/programs.py``.
+This definition is used for restarts, for health checks, and to find the daemons that read a configuration file. The
+``layout`` parameter is always the result of ``build_node_layout`` in ``fuel/nodes/remote/programs.py``.
 """
 
 import collections
@@ -40,20 +40,23 @@ AGENT_PROGRAMS = {
     "ceilometer-agent-compute": "ceilometer-polling",
     "neutron-ovs-agent": "neutron-openvswitch-agent",
 }
-"""The programs of those resource agents of Fuel that are not named after their program."""
+"""Maps Fuel's resource agents to the programs that they run, where the two names differ."""
 
 Job = collections.namedtuple("Job", "name pid is_running")
-"""A service of the init system that is running, starting or stopping. ``pid`` is 0 if it has no main process."""
+"""An init service that is running, starting or stopping. ``pid`` is 0 if the service has no main process."""
 
 Process = collections.namedtuple("Process", "started pid parent_pid uid")
-"""``started`` is in seconds since the epoch, and ``uid`` is the result of ``find_owner``."""
+"""A running process. ``started`` is a Unix time, and ``uid`` is the result of ``find_owner``."""
 
 Daemon = collections.namedtuple("Daemon", "process user program arguments job is_supervised pids")
-"""A daemon's main process. ``job`` is None outside the init system, and ``pids`` includes the workers."""
+"""A running daemon. ``job`` is None unless the init system runs it. ``pids`` includes the worker processes."""
 
 
 def read_text(path, limit=-1):
-    """Return up to ``limit`` bytes of a file, or nothing if it is gone, as those of a process that has ended are."""
+    """Return up to ``limit`` bytes of a file, or an empty string if it cannot be read.
+
+    Files in ``/proc`` disappear when their process exits.
+    """
     try:
         with open(path, "rb") as stream:
             return decode(stream.read(limit))
@@ -62,7 +65,7 @@ def read_text(path, limit=-1):
 
 
 def run(*command):
-    """Return what a command prints. Raises ``RefusalError`` if it fails or is not installed."""
+    """Run a command and return its output. Raises ``RefusalError`` if it fails or is not installed."""
     try:
         process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)  # noqa: S603
     except OSError as error:
@@ -74,7 +77,7 @@ def run(*command):
 
 
 def list_systemd_jobs():
-    """Yield systemd's services, without those that are meant to end."""
+    """Yield the systemd services, except for transient, one-shot and timer-triggered services."""
     options = ("--type=service", "--full", "--plain", "--no-legend", "--no-pager")
     listing = run("systemctl", "list-units", *options)
     states = dict(re.findall(r"(?m)^ *(\S+\.service) +\S+ +\S+ +(\S+)", listing))
@@ -88,7 +91,7 @@ def list_systemd_jobs():
 
 
 def list_upstart_jobs(job_directory):
-    """Yield Upstart's jobs, without its tasks. A job without a process only marks a state, so it is left out too."""
+    """Yield the Upstart jobs, except for one-shot tasks and jobs that have no process."""
     for name, state, pid in re.findall(r"(?m)^(\S.*) start/(\S+), process (\d+)$", run("initctl", "list")):
         definition = read_text(os.path.join(job_directory, name.split()[0] + ".conf"))
         if not re.search(r"(?m)^\s*task\s*$", definition):
@@ -96,7 +99,7 @@ def list_upstart_jobs(job_directory):
 
 
 def list_jobs(layout):
-    """Return the jobs of the node's init system, if it has one. Raises ``RefusalError`` if that does not respond."""
+    """Return the systemd or Upstart jobs, if any. Raises ``RefusalError`` if the init system does not respond."""
     if os.path.isdir(layout["systemd"]):
         return list(list_systemd_jobs())
     try:
@@ -107,33 +110,35 @@ def list_jobs(layout):
 
 
 def list_pacemaker_programs(layout):
-    """Return the programs that Pacemaker's resources may run, judging by their IDs and their agents."""
+    """Return the programs that Pacemaker may run, based on its resource IDs and resource agent names."""
     primitives = "".join(re.findall(r"<primitive [^>]*", read_text(layout["cib"])))
     return {AGENT_PROGRAMS.get(name, name) for name in re.findall(r' (?:id|type)="(?:p_)?([^"]*)', primitives)}
 
 
 def find_owner(directory):
-    """Return the user ID of the process with this directory in ``/proc``, or None if that cannot be told."""
+    """Return the user ID of a process, given its ``/proc`` directory, or None if the owner is uncertain."""
     match = re.search(r"(?m)^Uid:\s+(\d+)", read_text(os.path.join(directory, "status")))
     uid = int(match.group(1)) if match else None
     try:
-        # Any user can start sudo under another name, and stop it at a moment when even its real user ID is root's.
-        is_borrowed = uid == 0 and os.stat(os.path.join(directory, "exe")).st_mode & stat.S_ISUID
+        # Do not trust setuid programs. Any user can start sudo under another name, and suspend it at a moment when even
+        # its real user ID is 0.
+        is_setuid_root = uid == 0 and os.stat(os.path.join(directory, "exe")).st_mode & stat.S_ISUID
     except OSError:
         return None
-    return None if is_borrowed else uid
+    return None if is_setuid_root else uid
 
 
 def read_processes(layout, pids):
-    """Return those of some processes that still run, by ID."""
-    # The kernel counts whole ticks from the boot. Reading the clocks in this order, and rounding up, can only make a
-    # start seem a moment later than it was. That is harmless, because a daemon takes longer to reach its file.
+    """Return a mapping from process ID to ``Process`` for each of ``pids`` that is still running."""
+    # The kernel reports start times in whole ticks since boot. Reading the clocks in this order and rounding up ensures
+    # that the computed start time is never too early. A slightly late time is harmless, because a daemon does not read
+    # its configuration file that soon after starting.
     uptime = float(read_text(os.path.join(layout["proc"], "uptime")).split()[0])
     booted = time.time() - uptime
     processes = {}
     for pid in filter(str.isdigit, map(str, pids)):
         directory = os.path.join(layout["proc"], pid)
-        # The process chooses the name in parentheses, which may have any characters.
+        # Skip the process name in parentheses, because it can contain any characters.
         fields = read_text(os.path.join(directory, "stat")).rpartition(") ")[2].split()
         if fields:
             started = booted + (int(fields[19]) + 1.0) / os.sysconf("SC_CLK_TCK")
@@ -142,7 +147,7 @@ def read_processes(layout, pids):
 
 
 def read_command(layout, pid):
-    """Return a process's program and its arguments. The program is empty if it has no usable name."""
+    """Return the program name and arguments of a process. The name is an empty string if it is invalid."""
     words = read_text(os.path.join(layout["proc"], str(pid), "cmdline"), MAX_COMMAND_BYTES).rstrip("\0").split("\0")
     if not words[1:]:
         # The process may have renamed itself, as in "ceilometer-polling: master process [COMMAND LINE]".
@@ -155,7 +160,10 @@ def read_command(layout, pid):
 
 
 def find_apache(layout):
-    """Return the ID of Apache's main process, or None. After a crash, another process may have the ID in its file."""
+    """Return the ID of Apache's main process, or None.
+
+    The process in the PID file is verified, because its ID may have been reused after a crash.
+    """
     for pid, process in read_processes(layout, read_text(layout["apache"], 20).split()).items():
         if process.uid == 0 and read_command(layout, pid)[0] == "apache2":
             return pid
@@ -163,7 +171,7 @@ def find_apache(layout):
 
 
 def find_users(names):
-    """Return those of some users that exist on the node, by user ID."""
+    """Return a mapping from user ID to user name for each of ``names`` that exists on the node."""
     users = {}
     for name in names:
         try:
@@ -174,7 +182,10 @@ def find_users(names):
 
 
 class Supervisors(object):
-    """What the node's supervisors run. Raises ``RefusalError`` if the init system does not respond."""
+    """The processes and programs that the init system, Apache and Pacemaker supervise on this node.
+
+    The constructor raises ``RefusalError`` if the init system does not respond.
+    """
 
     def __init__(self, layout):
         jobs = list_jobs(layout)
@@ -185,19 +196,21 @@ class Supervisors(object):
         self._services = layout["services"]
 
     def identify(self, process, user, command, job):
-        """Return a process as a ``Daemon``, or None if it cannot be one, whether or not it has a supervisor.
+        """Return a ``Daemon`` for a process, or None if its name or owner rules it out.
 
-        ``command`` is a result of ``read_command``. ``job`` is that of the process or of its nearest ancestor with one.
+        A process without a supervisor is returned with ``is_supervised`` set to false. ``command`` is the result of
+        ``read_command``. ``job`` is the init job of the process, or of its nearest ancestor that has a job.
         """
         program, arguments = command
         service = self.find_service(program)
         is_main = process.pid in self.jobs_by_pid
-        # The name of a plugin's daemon need not reveal its service, but then it must have a job of its own.
+        # A plugin's daemon may not be named after any service. Accept it only if it is the main process of a job.
         is_plausible = user in ("root", service) if service else is_main
         # A tool such as nova-manage must never be restarted, even if someone has written a job for it.
         if not (program and is_plausible) or program.endswith("-manage"):
             return None
-        # A job may start its daemon through su or a shell. But cron and ssh have descendants too.
+        # A job may start its daemon through su or a shell, so accept descendants too. The job must be named after the
+        # service, which excludes processes that were started from cron or ssh.
         if is_main or (job and service in job):
             return Daemon(process, user, program, arguments, job, True, [])
         is_detached = process.parent_pid == 1 and program in self._detached_programs
@@ -205,7 +218,10 @@ class Supervisors(object):
         return Daemon(process, user, program, arguments, None, is_supervised, [])
 
     def find_service(self, program):
-        """Return the service of a program, such as ``nova``, which is also the name of its user. It may be None."""
+        """Return the service that a program belongs to, such as ``nova``, or None.
+
+        The service name is also the name of its system user.
+        """
         for service, programs in self._services.items():
             if program in programs or program.startswith(service + "-"):
                 return service
@@ -213,9 +229,10 @@ class Supervisors(object):
 
 
 def scan_processes(layout):
-    """Return the running daemons, and the processes that lack only a supervisor to be one. The oldest come first.
+    """Return two lists of ``Daemon`` objects, oldest first: supervised daemons and unsupervised processes.
 
-    Both are lists of ``Daemon``. Raises ``RefusalError`` if the init system does not respond.
+    An unsupervised process has the name and owner of a daemon, but no known supervisor. Raises ``RefusalError`` if the
+    init system does not respond.
     """
     supervisors = Supervisors(layout)
     users = find_users(list(layout["services"]) + ["root"])
@@ -223,15 +240,16 @@ def scan_processes(layout):
     for process in read_processes(layout, os.listdir(layout["proc"])).values():
         children[process.parent_pid].append(process)
 
-    # Walk down the process tree, and pass on to each process the job and the daemon of its parent.
+    # Walk down the process tree. Each process inherits its parent's job and daemon.
     found = []
     pending = [(process, None, None) for process in children.pop(1, [])]
     while pending:
         process, job, daemon = pending.pop()
         job, user = supervisors.jobs_by_pid.get(process.pid, job), users.get(process.uid)
-        # Whatever a service's daemon starts is a worker or a helper. Any other program, such as sh, may be a wrapper.
+        # Children of a service daemon are workers or helpers. Children of other programs are still examined, because a
+        # program such as sh may be a wrapper around a daemon.
         is_worker = daemon and daemon.is_supervised and supervisors.find_service(daemon.program)
-        # The command lines of other users are not even read, because a process can make that read block.
+        # Do not read the command lines of unrelated users, because a process can cause that read to hang.
         if user and not is_worker:
             candidate = supervisors.identify(process, user, read_command(layout, process.pid), job)
             if candidate:
@@ -245,7 +263,7 @@ def scan_processes(layout):
 
 
 def list_open_files(layout, pid):
-    """Yield what each descriptor of a process refers to, such as ``socket:[INODE]``."""
+    """Yield the target of each open file descriptor of a process, such as ``socket:[INODE]``."""
     directory = os.path.join(layout["proc"], str(pid), "fd")
     try:
         names = os.listdir(directory)
@@ -259,8 +277,8 @@ def list_open_files(layout, pid):
 
 
 def list_connections(layout, daemons):
-    """Yield the inode and the program of each connection to a broker, and an inode of 0 for each daemon."""
-    # ss could name each socket's processes, but a process can choose a name that looks like another one's ID.
+    """Yield ``(0, program)`` for each daemon, and ``(inode, program)`` for each of its RabbitMQ connections."""
+    # Match sockets by inode. The process column of ss is unsafe, because a crafted name can imitate another PID.
     listing = run("ss", "-tne", "state", "established", BROKER_PORTS) if daemons else ""
     inodes = {"socket:[%s]" % inode: inode for inode in re.findall(r"(?m)^.*? ino:(\d+)", listing)}
     for daemon in daemons:
@@ -271,7 +289,7 @@ def list_connections(layout, daemons):
 
 
 def answer_query(layout, query, programs):
-    """Return the pairs of number and name for one of the queries that ``daemons.sh`` documents."""
+    """Run a query and return (number, name) pairs. The queries are documented in ``daemons.sh``."""
     if query == "jobs":
         return [(job.pid, job.name) for job in list_jobs(layout) if job.is_running]
     if query == "apache":
@@ -285,7 +303,7 @@ def answer_query(layout, query, programs):
 
 
 def main():
-    """Print the answer to a query. The arguments are the layout as JSON, the query and the programs."""
+    """Print the result of a query. The arguments are the layout as JSON, the query and the programs."""
     try:
         for pair in answer_query(json.loads(sys.argv[1]), sys.argv[2], sys.argv[3:]):
             sys.stdout.write("%s %s\n" % pair)

@@ -1,5 +1,6 @@
-# Functions for the scripts that look at daemons. daemons.py decides what a daemon is. health.sh and restart.sh get that
-# program and the node's layout as their first arguments, and set $daemons_program and $node_layout.
+# Functions for the scripts that inspect daemons. They use daemons.py to identify the daemon processes. health.sh and
+# restart.sh receive that program and the node layout as their first arguments, and store them in $daemons_program and
+# $node_layout.
 
 # Print lines of "NUMBER NAME". The arguments are one of these queries:
 #   jobs                      the main process of each running job, or 0 if it has none
@@ -8,7 +9,7 @@
 #   connections PROGRAM...    0 for each daemon, and the inode of each of its connections to a broker
 query_daemons() { run_program "$daemons_program" "$@"; }
 
-# Run probes.py, which only health.sh has.
+# Run probes.py. This works only under health.sh, which sets $probes_program.
 run_probes() { run_program "$probes_program" "$@"; }
 
 run_program() (
@@ -18,7 +19,7 @@ run_program() (
     printf %s "$source" | base64 -d | gzip -d | "$python" -B - "$node_layout" "$@"
 )
 
-# These print process IDs, and fail if there are none.
+# These functions print process IDs, and fail if no process is found.
 find_processes() { query_daemons processes "$1" | grep -o '^[0-9]*'; }
 find_apache() { query_daemons apache | grep -o '^[0-9]*'; }
 

@@ -1,7 +1,7 @@
-"""Ask an installed service about its options (U38). This runs on a node, under Python 2.7 or 3.
+"""Look up and validate the options of an installed service (U38). This module runs on a node, under Python 2.7 or 3.
 
-``fuel/nodes/option_definitions.py`` documents the requests and the replies. No reply quotes a value from a question
-or from a file.
+``fuel/nodes/option_definitions.py`` documents the requests and replies. Replies never include option values from a
+request or a configuration file.
 """
 
 import collections
@@ -15,7 +15,7 @@ from oslo_config import cfg
 from safe_files import read_lines
 from texts import RefusalError, encode
 
-# A service loads these libraries late, so importing its options does not reveal that it uses them.
+# Always load the options of these libraries. Services import them late, so their use cannot be detected.
 LATE_LIBRARIES = ("oslo", "keystonemiddleware", "osprofiler")
 BACKEND_SECTIONS = ("backend_defaults", "DEFAULT")
 MIN_SIMILARITY = 0.8
@@ -24,7 +24,7 @@ Declaration = collections.namedtuple("Declaration", "section option")
 
 
 def list_names(declaration):
-    """Return the pairs of section and name that set an option. The first one that a file has wins."""
+    """Return an option's current and deprecated names as (section, name) pairs, highest precedence first."""
     section, option = declaration
     names = [(section, option.dest)]
     for alias in option.deprecated_opts:
@@ -37,7 +37,7 @@ def list_entry_points(group):
     if sys.version_info[0] == 2:
         import pkg_resources  # Python 3 may lack it.
 
-        # Unlike load(), resolve() accepts the versions of the dependencies that a distribution has chosen.
+        # Unlike load(), resolve() does not check dependency versions, which a Linux distribution may have changed.
         entries = [
             (entry.module_name, entry.name, getattr(entry, "resolve", entry.load))
             for entry in pkg_resources.iter_entry_points(group)
@@ -58,7 +58,7 @@ class OptionCatalog(object):
         self.failed_entry_points = []
 
     def load(self, project):
-        """Import the options. Return whether the service itself has listed any."""
+        """Import the options of a service and its libraries. Return False if the service does not list any."""
         entry_points = list_entry_points("oslo.config.opts")
         for package, name, load in entry_points:
             if package == project:
@@ -77,7 +77,7 @@ class OptionCatalog(object):
         return True
 
     def get(self, section, name):
-        """Return the declarations of a name. The programs of one service may each have their own."""
+        """Return all declarations of an option. Each of a service's programs may declare it separately."""
         declarations = self.sections.get(section, {}).get(name, [])
         return sorted(declarations, key=lambda declaration: list_names(declaration)[0] != (section, name))
 
@@ -95,13 +95,16 @@ class OptionCatalog(object):
             self.failed_entry_points.append(name)
 
     def _add_registered_options(self):
-        """Add what the imported modules have registered but not listed. oslo.config has no public way to get that."""
+        """Add the options that imported modules registered without listing them in an entry point.
+
+        oslo.config has no public API for this.
+        """
         groups = dict(vars(cfg.CONF).get("_groups", {}), DEFAULT=cfg.CONF)
         for name, group in groups.items():
             self._add(name, [entry["opt"] for entry in vars(group).get("_opts", {}).values()])
 
     def _add_auth_plugins(self):
-        """Add the credentials, which are registered only once a section's ``auth_type`` has been read."""
+        """Add the keystoneauth plugin options, which a service registers only after it has read ``auth_type``."""
         sections = [section for section, names in self.sections.items() if {"auth_type", "auth_plugin"} & set(names)]
         for _, name, _ in list_entry_points("keystoneauth1.plugin") if sections else ():
             try:
@@ -114,16 +117,20 @@ class OptionCatalog(object):
                 self._add(section, options)
 
 
-def list_named_sections(file_lines, questions):
-    """Return the sections that an option such as ``enabled_backends`` or ``auth_section`` names."""
+def list_named_sections(file_lines, queries):
+    """Return the sections that are referenced by options such as ``enabled_backends`` and ``auth_section``."""
     lines = [line.rstrip() for line in file_lines]
-    lines += [title.partition("/")[2] + "=" + text for title, texts in questions for text in texts]
+    lines += [title.partition("/")[2] + "=" + text for title, texts in queries for text in texts]
     matches = filter(None, (re.match(r"\w+_(?:backends|section)\s*[=:](.*)", line) for line in lines))
     return {fold_section(name.strip(" \t\r\"'")) for match in matches for name in match.group(1).split(",")}
 
 
 def find_declarations(catalog, section, name):
-    """Return the declarations of an option. That of a storage backend is declared once for all their sections."""
+    """Return the declarations of an option.
+
+    Options in a storage backend's section are looked up in ``BACKEND_SECTIONS``, where they are declared for all
+    backends.
+    """
     has_backends = catalog.get("DEFAULT", "enabled_backends")
     if not has_backends or find_similar(section.lower(), [known.lower() for known in catalog.sections]):
         return catalog.get(section, name)
@@ -131,13 +138,13 @@ def find_declarations(catalog, section, name):
 
 
 def find_similar(word, candidates):
-    """Return a list with the candidate of which a word may be a misspelling, if there is one."""
+    """Return the candidate that is most similar to ``word`` as a one-element list, or an empty list."""
     return difflib.get_close_matches(word, sorted(candidates), 1, MIN_SIMILARITY)
 
 
 def suggest_title(catalog, section, name):
-    """Return the current title of the option that was most likely meant, or None."""
-    # Between releases, options move from DEFAULT/quota_instances to quota/instances.
+    """Suggest a valid ``SECTION/OPTION`` name for an unknown option, or return None."""
+    # Options can move between releases, for example from DEFAULT/quota_instances to quota/instances.
     moved_names = [("DEFAULT", section + "_" + name), name.partition("_")[::2]]
     sections = find_similar(section, catalog.sections) + sorted(catalog.sections)
     all_names = {known for names in catalog.sections.values() for known in names}
@@ -149,14 +156,14 @@ def suggest_title(catalog, section, name):
 
 
 def list_references(texts):
-    """Return the names that oslo.config would replace with the values of other options."""
+    """Return the ``$name`` references in option values, which oslo.config replaces with other options' values."""
     pattern = cfg.ConfigOpts.Template.pattern
     matches = [match for text in texts for match in pattern.finditer(text.replace("\\$", "$$"))]
     return list(filter(None, (match.group("named") or match.group("braced") for match in matches)))
 
 
 def is_resolvable(catalog, section, reference):
-    """Return whether ``$reference`` is the current name of an option, as seen from a section."""
+    """Return whether ``$reference``, when used in ``section``, refers to an option by its current name."""
     names = [tuple(reference.split(".", 1))] if "." in reference else [(section, reference), ("DEFAULT", reference)]
     return any(
         list_names(declaration)[0] == (fold_section(group), name)
@@ -166,7 +173,7 @@ def is_resolvable(catalog, section, reference):
 
 
 def is_accepted(option, texts):
-    """Return whether oslo.config can read an option from a file with these lines."""
+    """Return whether oslo.config accepts the given values for an option, by parsing a temporary file."""
     lines = ["[trial]"] + [option.dest + " = " + text for text in texts]
     with open("trial.conf", "wb") as stream:
         stream.write(encode("\n".join(lines)))
@@ -176,14 +183,14 @@ def is_accepted(option, texts):
         config.register_opt(option, "trial")
         _ = config.trial[option.dest]
     except UnicodeError:
-        pass  # This process has another locale than the service.
+        pass  # The service runs with a different locale, so the value may still be valid.
     except (ValueError, cfg.ConfigFileValueError, cfg.ConfigFileParseError):
         return False
     return True
 
 
 def format_default(value):
-    """Return a value as a configuration file would have it."""
+    """Format a value in configuration file syntax."""
     if isinstance(value, dict):
         value = ["%s:%s" % item for item in sorted(value.items())]
     if isinstance(value, (list, tuple, set)):
@@ -192,7 +199,7 @@ def format_default(value):
 
 
 def describe_type(option):
-    """Return a text such as ``Integer, min 1``."""
+    """Return a description of an option's type, such as ``Integer, min 1``."""
     parts = [getattr(option.type, "__name__", type(option.type).__name__)]
     for limit in ("min", "max"):
         if getattr(option.type, limit, None) is not None:
@@ -203,7 +210,7 @@ def describe_type(option):
 
 
 def describe_option(catalog, named_sections, scopes, title, texts):
-    """Return the result for one question."""
+    """Look up one option, validate its proposed values, and return the fields of an ``OptionDescription``."""
     section, _, name = title.partition("/")
     section = fold_section(section)
     declarations = find_declarations(catalog, section, name)
@@ -217,13 +224,13 @@ def describe_option(catalog, named_sections, scopes, title, texts):
         return dict(result, is_unknown=True, suggestion=suggest_title(catalog, section, name))
     options = [declaration.option for declaration in declarations]
     option = options[0]
-    # A declared section such as [database] is no backend, even if one of its options has the name of a driver's.
+    # A declared section such as [database] is not a backend, even if it shares an option name with a driver.
     if home_section == "DEFAULT" or home_section not in catalog.sections:
         result["scope"] = scopes.get(option.dest)
     if option.default is not None:
         is_repeated = option.multi and isinstance(option.default, (list, tuple))
         result["default"] = list(map(format_default, option.default if is_repeated else [option.default]))
-    # What a reference or Hiera's %{...} stands for differs between nodes, so such a value is never rejected.
+    # Do not validate values that contain a $reference or Hiera's %{...}, because they expand differently per node.
     if texts and not references and not any("%{" in text for text in texts):
         result["is_rejected"] = not any(is_accepted(candidate, texts) for candidate in options)
     return dict(
@@ -237,13 +244,13 @@ def describe_option(catalog, named_sections, scopes, title, texts):
 
 
 def describe(request):
-    """Return an ``OptionDescription`` for each question about one file."""
-    questions, catalog = request["upload"][request["type"]], OptionCatalog()
+    """Return an ``OptionDescription`` for each requested option in one configuration file."""
+    queries, catalog = request["upload"][request["type"]], OptionCatalog()
     if not catalog.load(request["project"]):
         raise RefusalError(request["project"] + " is not installed, or cannot list its options")
-    named_sections = list_named_sections(read_lines(request["path"], request["project"]), questions)
+    named_sections = list_named_sections(read_lines(request["path"], request["project"]), queries)
     scopes = find_scopes(sys.modules["cinder"].__path__[0]) if request["project"] == "cinder" else {}
-    results = [describe_option(catalog, named_sections, scopes, title, texts) for title, texts in questions]
+    results = [describe_option(catalog, named_sections, scopes, title, texts) for title, texts in queries]
     return [dict(result, failed_entry_points=catalog.failed_entry_points) for result in results]
 
 
@@ -252,32 +259,35 @@ def has_type(option, value):
     try:
         option.type(value)
     except UnicodeError:
-        pass  # This process has another locale than the service.
+        pass  # The service runs with a different locale, so the value may still be valid.
     except ValueError:
         return False
     return True
 
 
 def find_fault(catalog, line):
-    """Return why a service cannot read an assignment, or None. It reads only the options that it declares."""
+    """Return the reason why the service would reject a configuration line, or None.
+
+    Undeclared options are never rejected, because the service does not read them.
+    """
     declarations = find_declarations(catalog, *line.name)
     references = list_references([line.value])
     if not declarations:
         return None
     if not all(is_resolvable(catalog, declarations[0].section, reference) for reference in references):
-        return "has a $ that names no option"
+        return "contains a $ reference to an unknown option"
     if not references and not any(has_type(option, line.value) for _, option in declarations):
         return "is not a valid " + describe_type(declarations[0].option)
     return None
 
 
 def lint(request):
-    """Return a ``RejectedLine`` for each value in a daemon's files that it cannot read (U40)."""
+    """Return a ``RejectedLine`` for each invalid value in the daemons' configuration files (U40)."""
     catalog, rejected = OptionCatalog(), []
     catalog.load(request["project"])
     for paths in request["readers"]:
         files = [IniFile(path, read_lines(path, request["project"])) for path in paths]
-        # Only the last line of an option counts.
+        # If an option is set more than once, only the last line takes effect.
         last_lines = {line.name: (file.path, line) for file in files for line in file.assignments}
         for path, line in sorted(last_lines.values(), key=lambda pair: (pair[0], pair[1].start)):
             fault = find_fault(catalog, line)

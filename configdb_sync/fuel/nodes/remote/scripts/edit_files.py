@@ -1,7 +1,7 @@
-"""Change options in the services' files, and take that back (U40). This runs on a node.
+"""Edit, back up and restore service configuration files (U40). This module runs on a node.
 
-A file is only ever replaced as a whole, and only after oslo.config has read the new content and found nothing else
-changed. ``fuel/nodes/service_files.py`` documents the requests.
+A file is always replaced as a whole. The new content is first parsed with oslo.config, to verify that only the intended
+options have changed. ``fuel/nodes/service_files.py`` documents the requests.
 """
 
 import contextlib
@@ -18,12 +18,15 @@ from texts import RefusalError, encode
 
 
 def end_line(line, ending):
-    """Return a line with an end. The last one of a file may lack it."""
+    """Append ``ending`` to a line if it has no line ending, which can happen at the end of a file."""
     return line if line.endswith("\n") else line + ending
 
 
 def place_lines(content, title, new_lines):
-    """Return a file in which ``new_lines`` are all of an option's lines. They go where its last one was."""
+    """Return a copy of an ``IniFile`` with all of an option's lines replaced by ``new_lines``.
+
+    If the option is already set, the new lines take the position of its last assignment.
+    """
     lines, old = list(content.lines), content.find(title)
     ending = "\r\n" if lines and lines[0].endswith("\r\n") else "\n"
     new_lines = [end_line(line, ending) for line in new_lines]
@@ -37,12 +40,12 @@ def place_lines(content, title, new_lines):
         lines[index - 1 : index] = [end_line(lines[index - 1], ending)] + new_lines
     elif new_lines:
         lines = [end_line(line, ending) for line in lines] + [ending, "[%s]%s" % (section, ending)] + new_lines
-    # A name or a value might have a line break of its own.
+    # Split the lines again, because a name or value might contain a line break.
     return IniFile(content.path, re.findall(r"[^\n]*\n|[^\n]+", "".join(lines)))
 
 
 def set_option(content, title, texts):
-    """Return a file in which an option has these values, as Puppet would write them."""
+    """Return the ``IniFile`` with an option set to the values in ``texts``, formatted as Puppet would."""
     if content.list_texts(title) == texts:
         return content
     old = content.find(title)
@@ -52,7 +55,10 @@ def set_option(content, title, texts):
 
 
 def list_other_lines(content, titles):
-    """Return the lines that do not come and go with these options, as blank lines and an empty section may."""
+    """Return the lines of a file that are unrelated to the options in ``titles``.
+
+    Blank lines and empty sections are omitted too, because setting an option can add them.
+    """
     names = set(map(parse_title, titles))
     own_indexes = {index for old in content.assignments if old.name in names for index in range(old.start, old.end)}
     lines = [line.rstrip() for index, line in enumerate(content.lines) if line.strip() and index not in own_indexes]
@@ -62,7 +68,7 @@ def list_other_lines(content, titles):
 
 
 def revert_options(content, copy, titles):
-    """Return a file in which options have the lines of an older copy. Whatever else has changed since is kept."""
+    """Return the ``IniFile`` with the given options restored from the backup ``copy``. Other changes are kept."""
     if list_other_lines(content, titles) == list_other_lines(copy, titles):
         return IniFile(content.path, copy.lines)
     for title in titles:
@@ -73,7 +79,7 @@ def revert_options(content, copy, titles):
 
 
 def drop_new_section(content, copy):
-    """Return a file without a section that ``place_lines`` has added since a copy was made, if it is empty again."""
+    """Return the ``IniFile`` without an empty section that ``place_lines`` added after the backup ``copy``."""
     old_sections = {block.section for block in copy.blocks}
     for block in content.blocks:
         before, after = content.lines[: block.start], content.lines[block.start + 1 :]
@@ -83,20 +89,23 @@ def drop_new_section(content, copy):
     return content
 
 
-def verify(old, new, wanted):
-    """Raise ``RefusalError`` unless two files differ only in the ``wanted`` options, which have those texts."""
-    names = set(map(parse_title, wanted))
+def verify(old, new, desired):
+    """Raise ``RefusalError`` unless ``new`` contains the ``desired`` values and all other options match ``old``."""
+    names = set(map(parse_title, desired))
     old_rest, new_rest = (
         [(assignment.name, assignment.value) for assignment in content.assignments if assignment.name not in names]
         for content in (old, new)
     )
-    if old_rest != new_rest or any(new.list_texts(title) != texts for title, texts in wanted.items()):
-        raise RefusalError("oslo.config would not read %s from %s as intended" % (", ".join(sorted(wanted)), old.path))
+    if old_rest != new_rest or any(new.list_texts(title) != texts for title, texts in desired.items()):
+        raise RefusalError("oslo.config would not read %s from %s as intended" % (", ".join(sorted(desired)), old.path))
 
 
 @contextlib.contextmanager
 def stage_file(path, lines):
-    """Yield the descriptor of a new, private file with these lines. It replaces ``path`` when the block succeeds."""
+    """Write lines to a private temporary file and yield its descriptor.
+
+    If the ``with`` block succeeds, the temporary file replaces ``path``.
+    """
     directory, name = os.path.split(path)
     prefix = ".%s.configdb-sync." % name
     for leftover in os.listdir(directory):
@@ -118,10 +127,10 @@ def stage_file(path, lines):
 
 
 def copy_attributes(source, descriptor):
-    """Give an open file the owner, the mode and the access control list of a ``SafeFile``.
+    """Copy the owner, mode and access control list from a ``SafeFile`` to an open file.
 
-    Python 2 cannot read an access control list, so ``cp`` does this. It gets both files as descriptors, because the
-    service's user could put a link in place of either name.
+    This uses ``cp``, because Python 2 cannot read access control lists. Both files are passed as descriptors, because
+    the service's user could replace either path with a link.
     """
     command = ["cp", "--dereference", "--attributes-only", "--preserve=all", "--no-preserve=timestamps"]
     command += [locate_descriptor(0), locate_descriptor(1)]
@@ -129,11 +138,11 @@ def copy_attributes(source, descriptor):
         raise RefusalError("cannot copy the owner and mode of %s" % source.path)
 
 
-def replace_file(target, old, new, wanted):
+def replace_file(target, old, new, desired):
     """Verify the new content of a ``SafeFile``, and put it in place atomically."""
-    verify(old, new, wanted)
+    verify(old, new, desired)
     if new.lines == old.lines:
-        return  # The file keeps its time, so nothing restarts.
+        return  # Keep the modification time, so that no daemon is restarted.
     try:
         with stage_file(target.entry, new.lines) as descriptor:
             copy_attributes(target, descriptor)
@@ -145,24 +154,31 @@ def replace_file(target, old, new, wanted):
 
 
 def locate_copy(directory, path):
-    """Return where a file is kept for a rollback. Up to 0.1.1, that had only some lines, which ``restore`` accepts."""
+    """Return the path of a file's rollback backup.
+
+    Up to version 0.1.1, a backup contained only some of the file's lines. ``restore`` still accepts such backups.
+    """
     return os.path.join(directory, path.replace("/", "_"))
 
 
 def require_copy(path, description):
-    """Return a kept file. Raises ``RefusalError`` if it is missing."""
+    """Read a backup file. Raises ``RefusalError`` if it is missing."""
     if not os.path.exists(path):
-        raise RefusalError("the %s were not kept" % description)
+        raise RefusalError("the node has no backup of the %s" % description)
     return read_copy(path)
 
 
 def list_files(request):
-    """Return the request's files that exist. The service of any other is not installed."""
+    """Return the requested files that exist. A missing file means that its service is not installed."""
     return [file for _, file in sorted(request["files"].items()) if os.path.exists(file["path"])]
 
 
 def keep(request):
-    """Copy files for ``restore``, and for the way back of their ``titles``. Delete the copies that are not wanted."""
+    """Back up the requested files, and delete the backups that are no longer needed.
+
+    Each file is copied once for ``restore``, and once for each option in its ``titles`` so that the option can be
+    reverted later.
+    """
     directory = request["copies"]
     originals = {locate_original(directory, path, title) for path, title in request["originals"]}
     for copy in glob.glob(os.path.join(directory, "_*")) + glob.glob(os.path.join(directory, "originals", "*")):
@@ -182,36 +198,40 @@ def keep(request):
 
 
 def write(request):
-    """Give options the texts in the upload. One that has None gets its original lines."""
+    """Set options to the uploaded values. A value of None restores the option's original lines from its backup."""
     for file in list_files(request):
-        path, wanted = file["path"], request["upload"][file["type"]]
+        path, desired = file["path"], request["upload"][file["type"]]
         copies = {
             title: require_copy(locate_original(request["copies"], path, title), "original lines of " + title)
-            for title, texts in wanted.items()
+            for title, texts in desired.items()
             if texts is None
         }
         with SafeFile(path, file["project"], is_written=True) as target:
             old = new = IniFile(path, target.read_lines())
-            # Once all of these options are reverted, the second round finds any copy that the whole file then matches.
+            # Make two passes. After the first pass has reverted all options, the file may match one of the backups. The
+            # second pass then restores that backup exactly.
             for title in sorted(copies) * 2:
-                new, wanted[title] = revert_options(new, copies[title], [title]), copies[title].list_texts(title)
-            for title in sorted(wanted):
-                new = set_option(new, title, wanted[title])
-            replace_file(target, old, new, wanted)
+                new, desired[title] = revert_options(new, copies[title], [title]), copies[title].list_texts(title)
+            for title in sorted(desired):
+                new = set_option(new, title, desired[title])
+            replace_file(target, old, new, desired)
 
 
 def restore(request):
-    """Put the files of ``keep`` back. If something else has changed meanwhile, only the ``titles`` go back."""
+    """Restore files from the backups that ``keep`` created.
+
+    If a file has received unrelated changes since the backup, only the options in ``titles`` are restored.
+    """
     errors = []
     for file in list_files(request):
         path, titles = file["path"], file["titles"]
         try:
             copy = require_copy(locate_copy(request["copies"], path), "old lines of " + path)
-            wanted = {title: copy.list_texts(title) for title in titles}
+            desired = {title: copy.list_texts(title) for title in titles}
             with SafeFile(path, file["project"], is_written=True) as target:
                 old = IniFile(path, target.read_lines())
-                replace_file(target, old, revert_options(old, copy, titles), wanted)
+                replace_file(target, old, revert_options(old, copy, titles), desired)
         except RefusalError as error:
-            errors.append(str(error))  # The other files must still go back.
+            errors.append(str(error))  # Continue, so that the remaining files are still restored.
     if errors:
         raise RefusalError("; ".join(errors))

@@ -1,4 +1,4 @@
-"""Call one function of a node program with a request, and write the reply for ``python.sh``. This runs on a node."""
+"""The entry point for programs that ``python.sh`` runs on a node. It parses the request and writes the reply."""
 
 import json
 import os
@@ -10,7 +10,7 @@ UPLOAD = "upload.json"
 
 
 def convert_texts(value, convert):
-    """Return a JSON value with each of its strings converted."""
+    """Return a copy of a JSON value with ``convert`` applied to every string."""
     if isinstance(value, dict):
         return {convert(key): convert_texts(item, convert) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
@@ -24,9 +24,12 @@ def parse_json(text):
 
 
 def call(function):
-    """Call a function with the request in the last argument, to which any uploaded JSON is added."""
+    """Call ``function`` with the request from the command line, and write the JSON reply to descriptor 3.
+
+    If a JSON file was uploaded, its content is added to the request under the ``upload`` key.
+    """
     request = parse_json(sys.argv[-1])
-    del sys.argv[1:]  # Some of the services' modules parse the command line when they are imported.
+    del sys.argv[1:]  # Some OpenStack modules parse the command line when they are imported.
     with os.fdopen(3, "w") as output:
         try:
             if os.getcwd() != "/":

@@ -1,6 +1,6 @@
 # Arguments: SECONDS
-# Print Apache's PID, or 0, and then "STATUS NAME" for each WSGI application. The HTTP status is 000 if there was no
-# response in SECONDS. With 0 seconds, no request is sent.
+# Print Apache's PID, or 0 if it is not running. Then print "STATUS NAME" for each WSGI application. STATUS is the HTTP
+# status, or 000 if there was no response within SECONDS. If SECONDS is 0, no requests are sent.
 applications=$(cat /etc/apache2/ports.conf /etc/apache2/sites-enabled/* 2>/dev/null | tr -d "\"'>" | awk '
     function get_port(text) { sub(/.*:/, "", text); return text }
     { directive = tolower($1) }
@@ -26,7 +26,8 @@ if ! find_apache; then
 fi
 [ -n "$applications" ] || exit 0
 [ "$1" = 0 ] || command -v curl >/dev/null || { echo 'curl is not installed' >&2 && exit 1; }
-# mod_wsgi loads an application on its first request, and keeps the processes of one that fails to load.
+# Send a request to each application. mod_wsgi loads an application only on the first request, and its processes keep
+# running even if loading fails.
 printf '%s\n' "$applications" | while read -r name host url; do
     {
         [ "$1" = 0 ] && status=000 || status=$(curl -q --silent --globoff --insecure --noproxy '*' --max-time "$1" \

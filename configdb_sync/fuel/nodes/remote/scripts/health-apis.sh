@@ -1,4 +1,4 @@
 # Arguments: SECONDS APIS
-# Send made-up credentials to each of the APIS, a JSON list, that listens on this node. Print "STATUS NAME" for each.
-# The HTTP status is 0 if there was no response in SECONDS.
+# APIS is a JSON list. Send invalid credentials to each listed API that listens on this node, and print "STATUS NAME".
+# STATUS is the HTTP status, or 0 if there was no response within SECONDS.
 run_probes apis "$@"

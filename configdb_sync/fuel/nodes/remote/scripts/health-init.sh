@@ -1,9 +1,9 @@
 # Print the name of the init system, and then "PID NAME" for each running service. The PID is 0 if it is unknown.
-# Jobs that are meant to end are left out. Then print "stopped NAME" for each that is neither running nor starting.
+# One-shot jobs are omitted. Then print "stopped NAME" for each service that is neither running nor starting.
 if has_systemd; then
     echo systemd
     query_daemons jobs || exit 1
-    # A unit that waits for another one is inactive too, but has a job.
+    # Skip units that have a pending start job. They are inactive only because they are waiting for another unit.
     systemctl list-units --type=service --all --state=failed,inactive --full --plain --no-legend --no-pager |
         awk '$3 ~ /^(failed|inactive)$/ && $5 !~ /start$/ && sub(/\.service$/, "", $1) { print "stopped", $1 }'
 elif has_upstart; then

@@ -1,4 +1,4 @@
-# Print "up volume:NAME" for each of Cinder's backends that works, "down volume:NAME REASON" for each that has failed,
-# and "unknown volume:NAME REASON" for each that may still be starting.
+# Print one line per Cinder backend: "up volume:NAME" if it works, "down volume:NAME REASON" if it has failed, or
+# "unknown volume:NAME REASON" if it may still be starting.
 [ -d /etc/cinder/ ] || exit 0
 run_probes volumes

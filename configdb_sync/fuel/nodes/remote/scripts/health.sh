@@ -1,5 +1,5 @@
 # Arguments: DAEMONS_PROGRAM NODE_LAYOUT PROBES_PROGRAM [NAME COMMAND]...
-# Run the commands at once. Print "NAME out LINE" and "NAME err LINE" for their output, and "NAME exit CODE".
+# Run the commands concurrently. Print "NAME out LINE" and "NAME err LINE" for their output, and "NAME exit CODE".
 export daemons_program="$1" node_layout="$2" probes_program="$3"
 shift 3
 add_prefix() {

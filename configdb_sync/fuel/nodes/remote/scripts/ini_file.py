@@ -1,6 +1,7 @@
-"""Parse a service's file with the node's own oslo.config (U40). This runs on a node, under Python 2.7 or 3.
+"""Parse a service configuration file with the node's oslo.config (U40).
 
-All texts are native strings, so a file keeps its bytes whatever its encoding.
+This module runs on a node, under Python 2.7 or 3. It uses native strings throughout, so a file's bytes are preserved
+regardless of its encoding.
 """
 
 import collections
@@ -9,26 +10,29 @@ import re
 from texts import RefusalError
 
 Assignment = collections.namedtuple("Assignment", "name start end value")
-"""One setting of the option ``name``, a result of ``parse_title``, in ``lines[start:end]``."""
+"""An option assignment that occupies ``lines[start:end]``. ``name`` is a (section, option) pair."""
 
 Block = collections.namedtuple("Block", "section start assignments")
-"""A section's header, which is ``lines[start]``, and what is set below it. A file may have several for one section."""
+"""A section header at ``lines[start]`` and the assignments below it. A section can appear in several blocks."""
 
 
 def fold_section(group):
-    """Return the name of a section or an ``OptGroup`` as oslo.config compares it."""
+    """Return the name of a section or ``OptGroup``, with its case normalized as in oslo.config."""
     name = getattr(group, "name", group) or "DEFAULT"
     return name if name == "DEFAULT" else name.lower()
 
 
 def parse_title(title):
-    """Return the folded section and the option of ``SECTION/OPTION``."""
+    """Split ``SECTION/OPTION`` into the normalized section name and the option name."""
     section, _, option = title.partition("/")
     return fold_section(section), option
 
 
 class IniFile(object):
-    """A file's ``lines``, and the ``blocks`` that oslo.config finds in them. Raises ``RefusalError`` if it cannot."""
+    """A parsed configuration file, with its raw ``lines`` and its sections (``blocks``).
+
+    The constructor raises ``RefusalError`` if oslo.config cannot parse the file.
+    """
 
     def __init__(self, path, lines):
         self.path = path
@@ -43,13 +47,13 @@ class IniFile(object):
         return [assignment for assignment in self.assignments if assignment.name == name]
 
     def list_texts(self, title):
-        """Return the text after the separator in each of an option's assignments, with any quotes."""
+        """Return the raw value of each assignment to an option, including any quotes."""
         groups = (self.lines[assignment.start : assignment.end] for assignment in self.find(title))
         return [re.sub(r"^[^=:]*[=:]\s*", "", "\n".join(line.strip() for line in group)) for group in groups]
 
     def _parse(self):
         try:
-            from oslo_config import iniparser  # A node without any service lacks it.
+            from oslo_config import iniparser  # It is not installed on nodes without OpenStack services.
         except ImportError:
             raise RefusalError("oslo.config is not installed, so %s cannot be read" % self.path)
 
@@ -65,7 +69,7 @@ class IniFile(object):
 
         def add_assignment(option, parts):
             if not self.blocks:
-                raise iniparser.ParseError("No section has begun", starts[-1] + 1, "")
+                raise iniparser.ParseError("Option appears before the first section header", starts[-1] + 1, "")
             block = self.blocks[-1]
             name = fold_section(block.section), option
             block.assignments.append(Assignment(name, starts[-1], starts[-1] + len(parts), "\n".join(parts)))

@@ -1,5 +1,5 @@
 # Arguments: TYPE
-# Print "all" if a resource type writes every item of a list, and "first" if it takes the items for alternatives.
+# Print "all" if the Puppet resource type writes every item of a list, or "first" if it treats them as alternatives.
 output=$(FACTER_configdb_type=$1 LC_ALL=C.UTF-8 puppet apply --no-report --logdest console \
     --modulepath /etc/puppet/modules --execute '
     notice(inline_template("matching=<%= Puppet::Type.type(@configdb_type).attrclass(:value).array_matching %>"))

@@ -1,10 +1,12 @@
-"""Find out whether a node's running services can do their work (U43). This runs on a node, under Python 2.7 or 3.
+"""Readiness probes, which verify that a node's running services actually work (U41, U43).
 
-Each probe belongs to a ``health-NAME.sh``, which documents its output. No probe changes anything or logs in to
-OpenStack. ``docs/design/readiness.md`` explains why each one looks where it does.
+This module runs on a node, under Python 2.7 or 3. Each probe is called by a ``health-NAME.sh`` script, which documents
+its output. The probes do not change anything or log in to OpenStack. ``docs/design/readiness.md`` explains their
+design.
 
-A service's user controls its files, and a database URL can make a client library load code. So files, logs and
-databases are read only in a child process that has become that user for good.
+Configuration files, logs and databases are read only in a child process that has permanently switched to the service's
+user. Reading them as root would be unsafe, because that user controls the files, and a database URL can make a client
+library load code.
 """
 
 import collections
@@ -32,9 +34,9 @@ except ImportError:
 CLONE_NEWNET = 0x40000000
 TCP_LISTEN = "0A"
 DNSMASQ_PORTS = {53, 67, 547}
-"""DNS, DHCP and DHCPv6. For a network that only has SLAAC, dnsmasq serves only the first."""
+"""The DNS, DHCP and DHCPv6 ports. On a network that uses only SLAAC, dnsmasq listens only on the DNS port."""
 PORT_ID_LENGTH = 11
-"""How much of a port's ID is in the name of its interface, such as ``qr-029e9d24-9b``."""
+"""The number of characters of a Neutron port ID that appear in the interface name, as in ``qr-029e9d24-9b``."""
 LOG_TAIL_BYTES = 2000000
 CONNECT_SECONDS = 5
 
@@ -74,7 +76,10 @@ def list_sockets(layout, protocol):
 
 
 def format_address(digits):
-    """Return the IP address at which to reach a socket. The kernel lists it as 32-bit words in the host's order."""
+    """Convert a socket address from ``/proc/net`` to an IP address to connect to.
+
+    The kernel prints addresses as hexadecimal 32-bit words in host byte order.
+    """
     if not int(digits, 16):
         return "127.0.0.1"
     packed = b"".join(struct.pack("=I", int(word, 16)) for word in re.findall(".{8}", digits))
@@ -93,7 +98,10 @@ def enter_namespace(stream):
 
 
 def read_namespaces(layout):
-    """Return the named network namespaces. ``ip netns exec`` would take too long for hundreds of them."""
+    """Return the interfaces and UDP ports of each named network namespace.
+
+    The namespaces are entered directly, because ``ip netns exec`` is too slow when there are hundreds of them.
+    """
     namespaces = {}
     if not os.path.isdir(layout["namespaces"]):
         return namespaces
@@ -103,7 +111,7 @@ def read_namespaces(layout):
                 with open(os.path.join(layout["namespaces"], name)) as stream:
                     enter_namespace(stream)
             except EnvironmentError:
-                continue  # It is being created or deleted.
+                continue  # The namespace is being created or deleted.
             udp_ports = {entry.port for entry in list_sockets(layout, "udp")}
             namespaces[name] = NetworkNamespace(list_interfaces(layout), udp_ports)
         enter_namespace(own_namespace)
@@ -111,7 +119,7 @@ def read_namespaces(layout):
 
 
 class DaemonConfig(object):
-    """The options in a daemon's files, as oslo.config reads them."""
+    """The options in a daemon's configuration files, as oslo.config reads them."""
 
     def __init__(self, daemon, layout):
         from oslo_config import cfg
@@ -122,7 +130,7 @@ class DaemonConfig(object):
         self._options([], project=get_service(daemon), prog=daemon.program, default_config_files=paths)
 
     def get(self, title, default=""):
-        """Return the text of ``SECTION/OPTION``, or ``default`` if it is missing or blank."""
+        """Return the value of ``SECTION/OPTION``, or ``default`` if it is missing or blank."""
         section, _, name = title.rpartition("/")
         group = None if section == "DEFAULT" else section
         self._options.register_opt(self._create_option(name), group)
@@ -131,7 +139,7 @@ class DaemonConfig(object):
 
     @property
     def host(self):
-        """The name under which the daemon is in its service's database."""
+        """The host name that identifies the daemon in the service's database."""
         return self.get("DEFAULT/host", socket.gethostname())
 
     def query(self, statement, section="database", **parameters):
@@ -142,30 +150,32 @@ class DaemonConfig(object):
         try:
             engine = sqlalchemy.create_engine(
                 url,
-                # This pool closes the connection properly. MySQL would otherwise log an aborted one for each sample.
+                # NullPool closes connections cleanly. Otherwise MySQL would log an aborted connection for each check.
                 poolclass=sqlalchemy.pool.NullPool,
                 connect_args={"connect_timeout": CONNECT_SECONDS} if url.startswith("mysql") else {},
             )
             with engine.connect() as connection:
                 return connection.execute(sqlalchemy.text(statement), parameters).fetchall()
         except Exception as error:
-            raise RefusalError("a query with %s/connection failed with %s" % (section, type(error).__name__))
+            raise RefusalError(
+                "a query to the database in %s/connection failed with %s" % (section, type(error).__name__)
+            )
 
 
 def get_service(daemon):
-    """Return the name of a daemon's service, which is also that of its user."""
+    """Return a daemon's service name, such as ``nova``. The service's system user has the same name."""
     return daemon.program.partition("-")[0]
 
 
 def find_daemons(layout, programs):
-    """Return the running daemons of some programs."""
+    """Return the running daemons whose program is in ``programs``."""
     daemons, _ = scan_processes(layout)
     return [daemon for daemon in daemons if daemon.program in programs]
 
 
 def probe_api(api, address, seconds):
-    """Yield the line for an API's response to made-up credentials."""
-    # keystonemiddleware caches a rejection, and would repeat it without asking Keystone. So no name is used twice.
+    """Send invalid credentials to an API, and yield an output line with the HTTP status."""
+    # Use a new token each time. keystonemiddleware caches rejected tokens, and would not contact Keystone again.
     name = "configdb-sync-probe-%016x" % struct.unpack("Q", os.urandom(8))
     if api["user"] == "keystone":
         user = {"name": name, "password": name, "domain": {"id": "default"}}
@@ -179,7 +189,7 @@ def probe_api(api, address, seconds):
         with contextlib.closing(HTTPConnection(address, api["port"], timeout=seconds)) as connection:
             connection.request(method, api["path"], body, headers)
             response = connection.getresponse()
-            response.read(65536)  # The server would log a traceback if nobody took its reply.
+            response.read(65536)  # The server logs a traceback if the response is not read.
         status = response.status
     except (EnvironmentError, HTTPException):
         status = 0
@@ -187,19 +197,19 @@ def probe_api(api, address, seconds):
 
 
 def plan_apis(layout, seconds, apis):
-    """Yield the user and the probe for each API that listens. ``apis`` is a JSON list of ``ProbedApi`` objects."""
+    """Yield a (user, probe) pair for each listening API. ``apis`` is a JSON list of ``ProbedApi`` objects."""
     listeners = [entry for entry in list_sockets(layout, "tcp") if entry.state == TCP_LISTEN]
     for api in json.loads(apis):
         service_uids = find_users([api["user"]])
         for listener in listeners if service_uids else ():
-            # Any user can listen on a free port, and must not be able to fail a rollout that way (U41).
+            # Check the socket's owner. Otherwise any user could make a rollout fail by listening on a free port.
             if listener.port == api["port"] and (listener.uid == 0 or listener.uid in service_uids):
                 yield None, functools.partial(probe_api, api, format_address(listener.address), int(seconds))
                 break
 
 
 def probe_databases(daemon, layout):
-    """Yield the line that says whether a daemon's MySQL credentials work, if it has any."""
+    """Test a daemon's MySQL credentials and yield a status line. Yield nothing if it does not use MySQL."""
     config = DaemonConfig(daemon, layout)
     sections = [name for name in ("database", "api_database") if config.get(name + "/connection").startswith("mysql")]
     try:
@@ -213,22 +223,23 @@ def probe_databases(daemon, layout):
 
 
 def plan_databases(layout, *programs):
-    """Yield the user and the probe for each running daemon of some programs."""
+    """Yield a (user, probe) pair for each running daemon whose program is in ``programs``."""
     for daemon in find_daemons(layout, programs):
         yield get_service(daemon), functools.partial(probe_databases, daemon, layout)
 
 
 def probe_routers(daemon, layout, namespaces):
-    """Yield the lines for the routers that Neutron has assigned to an L3 agent."""
+    """Yield status lines for the routers that Neutron has assigned to an L3 agent."""
     config = DaemonConfig(daemon, layout)
-    # The agent ignores all routers without this bridge. That must also show on a node that has no router yet.
+    # If the external bridge is missing, the agent ignores all routers. Check the bridge separately, so that the problem
+    # is also detected on a node that has no routers yet.
     bridge = config.get("DEFAULT/external_network_bridge")
     if bridge and bridge not in list_interfaces(layout):
-        yield "down bridge:external external_network_bridge names no existing bridge"
+        yield "down bridge:external external_network_bridge is set to a bridge that does not exist"
     else:
         yield "up bridge:external"
     if config.get("DEFAULT/agent_mode") == "dvr":
-        return  # A compute has no access to the database, and its routers come and go with its instances.
+        return  # Compute nodes cannot access the database, and their routers change as instances are added and removed.
 
     ports_by_router = collections.defaultdict(set)
     for router_id, port_id in config.query(ROUTERS_QUERY, host=config.host):
@@ -246,7 +257,7 @@ def probe_routers(daemon, layout, namespaces):
 
 
 def probe_dhcp_servers(daemon, layout, namespaces):
-    """Yield the lines for the networks that Neutron has assigned to a DHCP agent."""
+    """Yield status lines for the networks that Neutron has assigned to a DHCP agent."""
     config = DaemonConfig(daemon, layout)
     rows = config.query(NETWORKS_QUERY, host=config.host)
     yield "listed dhcp"
@@ -259,7 +270,7 @@ def probe_dhcp_servers(daemon, layout, namespaces):
 
 
 def plan_networks(layout):
-    """Yield the user and the probe for each of Neutron's L3 and DHCP agents."""
+    """Yield a (user, probe) pair for each of Neutron's L3 and DHCP agents."""
     probes = {"neutron-l3-agent": probe_routers, "neutron-dhcp-agent": probe_dhcp_servers}
     agents = find_daemons(layout, probes)
     namespaces = read_namespaces(layout) if agents else {}
@@ -268,7 +279,7 @@ def plan_networks(layout):
 
 
 def list_failed_backends(daemon, log_paths):
-    """Yield the ``HOST@BACKEND`` of each backend for which a running process of the daemon has logged a fault."""
+    """Yield ``HOST@BACKEND`` for each backend failure that the daemon's current processes have logged."""
     for path in log_paths:
         try:
             with open(path, "rb") as stream:
@@ -282,14 +293,15 @@ def list_failed_backends(daemon, log_paths):
 
 
 def probe_backends(daemon, layout, log_paths):
-    """Yield the lines for the backends of a ``cinder-volume``."""
+    """Yield status lines for the backends of a ``cinder-volume``."""
     config = DaemonConfig(daemon, layout)
     hosts = {}
     for name in config.get("DEFAULT/enabled_backends").replace(",", " ").split():
         hosts[name] = "%s@%s" % (config.get(name + "/backend_host") or config.get(name + "/host", config.host), name)
 
-    # The daemon touches a backend's row before it starts the worker, whether or not the driver will work. A real
-    # heartbeat comes one interval later at the earliest. The database may drop the fraction of a second.
+    # cinder-volume updates a backend's database row before it starts the worker, even if the driver then fails. Accept
+    # only updates from at least one report interval later, because those are real heartbeats. The database may truncate
+    # timestamps to whole seconds.
     workers = read_processes(layout, set(daemon.pids) - {daemon.process.pid}).values()
     started = min([worker.started for worker in workers] or [time.time()])
     interval = int(config.get("DEFAULT/report_interval", "10"))
@@ -297,7 +309,7 @@ def probe_backends(daemon, layout, log_paths):
     since = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(max(started + interval, time.time() - max_age)))
     reporting_hosts = {host for (host,) in config.query(HEARTBEATS_QUERY, since=since)}
 
-    # With Ceph, all controllers share one row. Then only the log tells that this node's heartbeats are missing.
+    # With Ceph, all controllers update the same database row, so only the log reveals a failure on this node.
     failed_hosts = set(list_failed_backends(daemon, log_paths))
     for name, host in (hosts or {"DEFAULT": config.host}).items():
         if host in failed_hosts:
@@ -305,18 +317,18 @@ def probe_backends(daemon, layout, log_paths):
         elif host in reporting_hosts:
             yield "up volume:" + name
         else:
-            yield "unknown volume:%s it sends no heartbeat" % name
+            yield "unknown volume:%s no recent heartbeat" % name
 
 
 def plan_volumes(layout):
-    """Yield the user and the probe for each ``cinder-volume``. With VMware, a node has several."""
+    """Yield a (user, probe) pair for each ``cinder-volume``. With VMware, a node has several."""
     for daemon in find_daemons(layout, ["cinder-volume"]):
         log_paths = {path for path in list_open_files(layout, daemon.process.pid) if path.endswith(".log")}
         yield "cinder", functools.partial(probe_backends, daemon, layout, log_paths)
 
 
 def run_probe(user, probe):
-    """Become a user, if one is given, and print the lines of a probe. Return the exit code."""
+    """Switch to ``user`` if it is given, run a probe and print its output. Return the exit code."""
     try:
         if user and os.geteuid() == 0:
             account = pwd.getpwnam(user)
@@ -324,7 +336,7 @@ def run_probe(user, probe):
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
         for line in probe():
-            os.write(1, encode(line + "\n"))  # One write per line keeps the lines of several probes apart.
+            os.write(1, encode(line + "\n"))  # Write whole lines, so that concurrent probes do not mix their output.
     except Exception as error:
         message = str(error) if isinstance(error, RefusalError) else "the probe failed with " + type(error).__name__
         os.write(2, encode(message + "\n"))
@@ -333,13 +345,13 @@ def run_probe(user, probe):
 
 
 def main():
-    """Run probes in parallel. The arguments are the layout, the kind of probe, and those of that kind."""
+    """Run probes in parallel. The command line contains the node layout, the probe kind and the probe arguments."""
     layout, kind = json.loads(sys.argv[1]), sys.argv[2]
     plan = {"apis": plan_apis, "databases": plan_databases, "networks": plan_networks, "volumes": plan_volumes}[kind]
     try:
         probes = list(plan(layout, *sys.argv[3:]))
         if any(user for user, _ in probes):
-            # These take most of the time, so the children share them.
+            # These imports take most of the run time, so do them once before forking.
             for module in ("oslo_config.cfg", "sqlalchemy", "sqlalchemy.dialects.mysql"):
                 __import__(module)
     except (RefusalError, ImportError) as error:

@@ -1,12 +1,18 @@
-# Print all settings files below some directories as one base64-encoded gzip stream.
-# Arguments: the root of the services' files, their paths as one list of words, maximum file size, maximum output size,
-# "cat" to print contents or "true" to omit them, maximum size of hiera.yaml, its three possible paths, the directories.
+# Print all settings files below the given directories as one base64-encoded gzip stream.
+# Arguments:
+#   1     the root directory for the service configuration files
+#   2     the paths of those files, separated by spaces
+#   3, 4  the maximum file size and the maximum output size
+#   5     "cat" to print file contents, or "true" to omit them
+#   6     the maximum size of hiera.yaml
+#   7-9   the possible paths of hiera.yaml
+#   10... the directories
 # Starting processes dominates the run time, so this script starts as few as possible.
 #
 # The stream consists of NUL-terminated records, followed by "end". Only the first two have a fixed position.
 #   configdb-sync 1        the header
 #   h BASE64               the first hiera.yaml that exists, if any
-#   o PATH                 a service's file that exists
+#   o PATH                 a service configuration file that exists
 #   t PATH NUL TARGET      the target of a symlink (followed by "\n.") or of a given directory; empty if there is none
 #   f KIND MODE OWNER GROUP SIZE TIME DEVICE INODE PATH     a directory, a *.yaml entry, or the target of a symlink
 #   x PATH                 a file that exceeds the maximum size

@@ -1,6 +1,6 @@
-"""Find the daemons that read the services' files, and what those say (U40). This runs on a node.
+"""Read options from service configuration files, and find the daemons that use those files (U40).
 
-``fuel/nodes/service_files.py`` documents the request and the reply.
+This module runs on a node. ``fuel/nodes/service_files.py`` documents the request and the reply.
 """
 
 import collections
@@ -14,33 +14,36 @@ from safe_files import SafeFile, act_as, read_lines
 from texts import RefusalError, encode
 
 MAX_FILES = 100
-"""How many files one daemon may read."""
+"""The maximum number of configuration files per daemon."""
 
 NAMESPACE_PREFIXES = {"neutron-dhcp-agent": "qdhcp-", "neutron-l3-agent": "qrouter-"}
 
 Reader = collections.namedtuple("Reader", "name daemon paths")
-"""``name`` is the job or the program to restart, and ``paths`` are the daemon's files, in the order of reading."""
+"""A daemon that reads a configuration file.
+
+``name`` is the job or program to restart. ``paths`` lists the daemon's configuration files in the order it reads them.
+"""
 
 
 def locate_original(directory, path, title):
-    """Return where the copy of a file is kept that has an option's original lines."""
+    """Return the path of the backup that contains an option's original lines."""
     digest = hashlib.sha256(encode("\n".join((path,) + parse_title(title)))).hexdigest()
     return os.path.join(directory, "originals", digest)
 
 
 def read_copy(path):
-    """Return a file in the directory of copies, which belongs to root."""
+    """Read and parse a file from the backup directory, which is owned by root."""
     return IniFile(path, read_lines(path, "root"))
 
 
 def list_config_paths(daemon, layout):
-    """Return the files that a daemon's command line has oslo.config read, in that order."""
+    """Return the files from a daemon's ``--config-file`` and ``--config-dir`` arguments, in order."""
     try:
         directory = os.readlink(os.path.join(layout["proc"], str(daemon.process.pid), "cwd"))
     except OSError:
         directory = "/"  # The daemon has just ended.
     paths, words = [], daemon.arguments
-    # A daemon can rewrite its command line, and must not have root list a private directory that way.
+    # Use the daemon's permissions. Otherwise it could rewrite its command line to make root list a private directory.
     with act_as(daemon.process.uid):
         for word, next_word in zip(words, words[1:] + [""]):
             option, has_value, value = word.partition("=")
@@ -48,24 +51,24 @@ def list_config_paths(daemon, layout):
                 path = os.path.join(directory, value if has_value else next_word)
                 paths += sorted(glob.glob(os.path.join(path, "*.conf"))) if option == "--config-dir" else [path]
     if len(paths) > MAX_FILES:
-        raise RefusalError("the command line of %s names more than %d files" % (daemon.program, MAX_FILES))
+        raise RefusalError("the command line of %s specifies more than %d files" % (daemon.program, MAX_FILES))
     return paths
 
 
 def resolve_path(path, daemon, file):
-    """Return the path under which one of a daemon's files is reported, such as ``ml2_conf.ini`` for ``plugin.ini``."""
+    """Resolve symlinks in a daemon's configuration path, for example from ``plugin.ini`` to ``ml2_conf.ini``."""
     if os.path.realpath(path) == os.path.realpath(file["path"]):
         return file["path"]
     try:
         with SafeFile(path, file["project"], reader_uids=[daemon.process.uid]) as target:
             return target.real_path
     except RefusalError:
-        # The target of a forbidden link would pass the checks under its own name.
+        # Leave an unsafe link unresolved. Opening its target directly would bypass the permission checks.
         return path
 
 
 def list_read_paths(daemon, file, layout):
-    """Return the files that a daemon reads if ``file`` is one of them, and else nothing."""
+    """Return all of a daemon's configuration files, or an empty list if the daemon does not read ``file``."""
     if daemon.user not in ("root", file["project"]):
         return []
     path = file["path"]
@@ -74,14 +77,17 @@ def list_read_paths(daemon, file, layout):
         return named_paths
     if daemon.program not in file["programs"] or (named_paths and not file["is_paste"]):
         return []
-    # No command line names the files of Paste, nor any file of an application under Apache. oslo.config then also
-    # looks for a file that is named after the program.
+    # Paste files and the configuration files of Apache applications never appear on a command line. When no file is
+    # specified, oslo.config also looks for PROGRAM.conf.
     own_path = os.path.join(os.path.dirname(path), daemon.program + ".conf")
     return [path, own_path] if own_path != path and os.path.exists(own_path) and not file["is_paste"] else [path]
 
 
 def describe_file(path, file, **checks):
-    """Return an ``OptionSource`` with the options that are wanted of ``file``. ``checks`` go to ``SafeFile``."""
+    """Read the options in ``file["titles"]`` from ``path``, and return the fields of an ``OptionSource``.
+
+    ``checks`` are passed to ``SafeFile``.
+    """
     try:
         content = IniFile(path, read_lines(path, file["project"], **checks))
     except RefusalError as error:
@@ -93,35 +99,36 @@ def describe_file(path, file, **checks):
 
 
 def read_change_time(path):
-    """Return when a file last changed. A file that was copied or moved may keep an old ``mtime``."""
+    """Return the later of a file's ``mtime`` and ``ctime``. A copied or moved file may keep an old ``mtime``."""
     return max(os.path.getmtime(path), os.path.getctime(path))
 
 
 def has_changed_since(path, moment):
-    """Return whether a file is newer than a moment, or is gone."""
+    """Return whether a file is missing or has changed since the given Unix time."""
     return not os.path.exists(path) or moment < read_change_time(path)
 
 
 def find_readers(file, daemons, layout):
-    """Return the daemons that read a file, as a ``Reader`` each."""
+    """Return a ``Reader`` for each daemon that reads a configuration file."""
     readers = collections.OrderedDict()
     for daemon in daemons:
         paths = tuple(list_read_paths(daemon, file, layout))
         name = daemon.job if NAME.match(daemon.job or "") else daemon.program
         if paths:
-            # Apache runs several processes for one application. The oldest one decides whether it is outdated.
+            # Apache runs several processes per application. Keep the oldest process, because its start time determines
+            # whether the application is using an outdated configuration.
             readers.setdefault((name, daemon.program, paths), Reader(name, daemon, paths))
     return list(readers.values())
 
 
 def is_idle(daemon, layout):
-    """Return whether a daemon is an L3 or DHCP agent that hosts nothing."""
+    """Return whether a daemon is an L3 or DHCP agent without any routers or networks."""
     prefix = NAMESPACE_PREFIXES.get(daemon.program)
     return bool(prefix) and not glob.glob(os.path.join(layout["namespaces"], prefix + "*"))
 
 
 def describe_reader(reader, layout):
-    """Return a ``Daemon`` of the reply."""
+    """Convert a ``Reader`` to the fields of a ``service_files.Daemon`` for the reply."""
     changed = [path for path in reader.paths if has_changed_since(path, reader.daemon.process.started)]
     return {
         "name": reader.name,
@@ -134,13 +141,16 @@ def describe_reader(reader, layout):
 
 
 def describe_other_files(file, readers):
-    """Yield an ``OptionSource`` for each further file of some readers. Their owners must be able to read it."""
+    """Yield an ``OptionSource`` for each file, other than ``file``, that the given daemons read.
+
+    A file is read only if the daemons' users have permission to read it.
+    """
     paths = {path for reader in readers for path in reader.paths} - {file["path"]}
     for path in sorted(paths):
         path_readers = [reader for reader in readers if path in reader.paths]
         source = describe_file(path, file, reader_uids={reader.daemon.process.uid for reader in path_readers})
         if "problem" in source:
-            source["problem"] += " (a file of %s)" % ", ".join(sorted({reader.name for reader in path_readers}))
+            source["problem"] += " (read by %s)" % ", ".join(sorted({reader.name for reader in path_readers}))
         yield source
 
 
@@ -153,7 +163,7 @@ def read(request):
         readers = find_readers(file, daemons, request["layout"])
         copies = {title: locate_original(request["copies"], file["path"], title) for title in file["titles"]}
         reply[resource_type] = {
-            # If the file must not be written, the plan should say so before any node is changed.
+            # Run the write checks now, so that the rollout plan reports a problem before any node is changed.
             "own": describe_file(file["path"], file, is_written=True),
             "changed_at": read_change_time(file["path"]),
             "others": list(describe_other_files(file, readers)),

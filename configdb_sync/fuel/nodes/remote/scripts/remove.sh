@@ -4,6 +4,6 @@ base=$1 path=$1/$2 target=$3 sha256=$4 staging=.configdb-sync.none
 enter_directory
 is_unchanged || finish changed
 rm -f -- "./$name" || finish failed
-fsync_path . || finish unsettled
+fsync_path . || finish flush_failed
 prune
 finish gone

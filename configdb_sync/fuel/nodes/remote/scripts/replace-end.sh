@@ -18,7 +18,7 @@ if has_selinux; then
     [ "$(stat -c %C -- "$new")" = "$(stat -c %C -- "./$name")" ] ||
         chcon --reference="./$name" -- "$new" || abort failed
 fi
-[ "$(stat -c "$format" -- "$new")" = "$(stat -c "$format" -- "./$name")" ] || abort undressed
+[ "$(stat -c "$format" -- "$new")" = "$(stat -c "$format" -- "./$name")" ] || abort attributes_differ
 fsync_path "$new" || abort failed
 is_unchanged && [ "$(stat -c %h -- "./$name")" = 1 ] || abort changed
 mv -fT -- "$new" "./$name" || abort failed

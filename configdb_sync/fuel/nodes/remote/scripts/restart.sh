@@ -8,7 +8,7 @@ daemons_program=$1 node_layout=$2 seconds=$3
 shift 3
 
 fail() { printf '%s\n' "$1" >&2; exit 1; }
-# A supervisor's messages can quote the configuration.
+# Discard the output, because a supervisor's messages can contain configuration values.
 silence() { "$@" </dev/null >/dev/null 2>&1; }
 run() { silence "$@" || fail "$* failed"; }
 wait_until() {
@@ -22,7 +22,7 @@ have_ended() {
     for pid do [ ! -e "/proc/$pid" ] || return 1; done
 }
 
-# A program that runs although its job is stopped has another supervisor, and must not get a second copy.
+# If a program is running although its job is stopped, it has another supervisor. Do not start a second copy.
 restart_with_init() {
     if has_systemd; then
         state=$(systemctl show --property=LoadState,ActiveState -- "$1.service") || exit 1
@@ -50,13 +50,13 @@ reload_apache() {
         [ "$program" != apache2 ] && pids=$(find_processes "$program") || continue
         old_pids="$old_pids $pids" running="$running $program"
     done
-    # To systemd, a SysV service that has died can still be active, so "start" would do nothing.
+    # Use "restart". systemd can report a dead SysV service as active, in which case "start" does nothing.
     if silence find_apache; then run apachectl graceful; else run service apache2 restart; fi
     wait_until have_ended $old_pids || fail "Apache did not replace$running in $seconds seconds; see its error log"
     for program in $running; do
         wait_until find_processes "$program" || fail "Apache did not start $program again; see its error log"
     done
-    wait_until find_apache || fail "Apache does not run; see its error log"
+    wait_until find_apache || fail "Apache is not running; see its error log"
     printf '%s\n' "$@"
 }
 
@@ -78,8 +78,8 @@ has_started() {
     esac
 }
 
-# This is the constraint of "crm_resource --ban --lifetime" under an ID of our own. That command would overwrite an
-# operator's ban, and "--clear" would remove it.
+# Create the same constraint as "crm_resource --ban --lifetime", but with a separate ID. Using crm_resource would
+# overwrite a ban that the operator has set, and "--clear" would then remove it.
 ban_resource() {
     end=$(date -u -d "$((seconds + 30)) seconds" '+%Y-%m-%d %H:%M:%SZ')
     silence cibadmin --create --scope constraints --xml-text "<rsc_location id='$ban' rsc='$resource'>
@@ -87,7 +87,7 @@ ban_resource() {
         <expression id='$ban-node' attribute='#uname' operation='eq' value='$node'/>
         <date_expression id='$ban-end' operation='lt' end='$end'/></rule></rsc_location>"
 }
-# Remove the ban when the input ends. In a session of its own, this happens even if the script is killed.
+# Remove the ban when standard input is closed. setsid ensures that this happens even if the script is killed.
 clear_ban_at_end_of_input() {
     setsid sh -c 'cat; exec timeout 60 cibadmin --delete --scope constraints --xml-text "$1"' clear \
         "<rsc_location id='$ban'/>" >/dev/null 2>&1
@@ -107,9 +107,9 @@ restart_with_pacemaker() {
     old_pids=$(find_processes "$program" | head -n 1)
     # The cleanup must come first. Lifting a ban starts the resource, and a cleanup at that moment can make
     # Pacemaker drop its connection to the executor, which fails the monitors of all other resources on the node.
-    # Old versions can wait for more replies than they get, so only the outcome counts.
+    # Old versions of crm_resource can hang while waiting for replies, so use a timeout and ignore the exit code.
     [ -z "$cleanup" ] || silence timeout 10 crm_resource --resource "$resource" --node "$node" --cleanup
-    # A node that lost power during a restart has left its ban.
+    # Remove any ban that was left behind because the node lost power during an earlier restart.
     clear_ban_at_end_of_input </dev/null
     error=$({ stop_resource | clear_ban_at_end_of_input; } 2>&1) || fail "${error:-cannot remove the constraint $ban}"
     [ -z "$error" ] || fail "$error"

@@ -1,14 +1,14 @@
-"""Open a service's file without lending root's privileges to the service's user (U41). This runs on a node.
+"""Open service configuration files as root, with protection against symlink attacks (U41).
 
-The user ``nova`` may own ``/etc/nova``, and can then replace ``nova.conf`` with a link at any moment. So a path is
-resolved only once, name by name, and all later steps use the resulting descriptors. The kernel is then asked about
-each user who could have influenced the result:
+This module runs on a node. A service user such as ``nova`` may own ``/etc/nova``, and can then replace ``nova.conf``
+with a link at any time. Each path is therefore resolved only once, one component at a time, and all later steps use the
+resulting descriptors. The module then checks the permissions of every user who could have redirected the path:
 
 - A user who can change a directory on the path must be able to read the file.
 - If the file is going to be replaced, a user who can change a link on the path must also be able to write the file.
 
-The owner of a link does not matter, because the owner of its directory can rename it. Neutron's ``plugin.ini`` passes:
-it is only read, and Neutron can read its target.
+The owner of a link is irrelevant, because the owner of the containing directory can rename the link. Neutron's
+``plugin.ini`` symlink passes these checks, because it is only read and the ``neutron`` user can read its target.
 """
 
 import contextlib
@@ -21,22 +21,28 @@ import stat
 from texts import RefusalError, decode
 
 MAX_FILE_BYTES = 2 << 20
-"""The largest of the services' files is Nova's sample with all of its comments, which has less than 400 KB."""
+"""The maximum size of a configuration file. The largest one, Nova's fully commented sample, is under 400 KB."""
 
 MAX_LINKS = 40
 NOBODY = 65534
 
 O_PATH = getattr(os, "O_PATH", 0o10000000)
-"""Refers to a file without opening it, so that a device or a pipe has no effect. Python 2 lacks the constant."""
+"""The flag for getting a descriptor without opening the file, which is safe even for devices and pipes.
+
+Python 2 does not define this constant.
+"""
 
 
 def locate_descriptor(descriptor, *names):
-    """Return a path that leads to an open file, or to a name in an open directory. Python 2 has no ``dir_fd``."""
+    """Return the ``/proc`` path of an open file, or of an entry in an open directory.
+
+    This is a substitute for ``dir_fd``, which Python 2 does not support.
+    """
     return os.path.join("/proc/self/fd/%d" % descriptor, *names)
 
 
 def find_account(uid):
-    """Return the name and the primary group of a user ID, which need not have an account."""
+    """Return the user name and primary group for a user ID, or placeholders if the account does not exist."""
     try:
         account = pwd.getpwuid(uid)
     except KeyError:
@@ -46,7 +52,7 @@ def find_account(uid):
 
 @contextlib.contextmanager
 def act_as(uid):
-    """Have only a user's permissions for the duration of the block, if this process is root's."""
+    """Switch to a user's permissions within a ``with`` block. Does nothing unless the process runs as root."""
     if uid == 0 or os.geteuid() != 0:
         yield
         return
@@ -70,7 +76,8 @@ def list_controlling_uids(directory, entry, service):
         if directory.st_mode & stat.S_ISVTX:
             uids.add(entry.st_uid)
         else:
-            # Anyone else who may write here controls the service's configuration, and so already has its privileges.
+            # Check only the service's user. Other users with write access to this directory control the service's
+            # configuration, so they already have the service's privileges.
             try:
                 uids.add(pwd.getpwnam(service).pw_uid)
             except KeyError:
@@ -79,20 +86,21 @@ def list_controlling_uids(directory, entry, service):
 
 
 class SafeFile(object):
-    """A context manager for a regular file that has passed the checks of this module.
+    """A context manager that opens a regular file with protection against symlink attacks.
 
-    Entering it raises ``RefusalError`` if the file is missing or has not passed.
+    Entering the context raises ``RefusalError`` if the file is missing or fails the permission checks that the module
+    docstring describes.
 
     Args:
         path: An absolute path.
-        service: The name of the service's user.
+        service: The name of the service's system user.
         is_written: Whether the file is going to be replaced.
-        reader_uids: More users who must be able to read it, such as the one whose command line has named it.
+        reader_uids: Additional users who must be able to read the file, such as the owner of a daemon that uses it.
 
     Attributes:
-        descriptor: The file, as an ``O_PATH`` descriptor.
-        entry: A path to the file's name in its directory. It stays in that directory whatever is renamed.
-        real_path: The file's path without any link.
+        descriptor: An ``O_PATH`` descriptor for the file.
+        entry: A path to the file through its open parent directory. Renaming directories cannot redirect this path.
+        real_path: The file's path with all symlinks resolved.
     """
 
     def __init__(self, path, service, is_written=False, reader_uids=()):
@@ -118,9 +126,9 @@ class SafeFile(object):
             os.close(self._descriptors.pop())
 
     def read_lines(self):
-        """Return the lines with their ends. Raises ``RefusalError`` if the file is too large or cannot be read."""
+        """Return the lines, including line endings. Raises ``RefusalError`` if the file is too large or unreadable."""
         try:
-            # The file's owner could hold a lease on it, for which a blocking open would wait.
+            # Use O_NONBLOCK, because a blocking open would wait if the file's owner holds a lease on the file.
             with os.fdopen(os.open(locate_descriptor(self.descriptor), os.O_RDONLY | os.O_NONBLOCK), "rb") as stream:
                 content = stream.read(MAX_FILE_BYTES + 1)
         except EnvironmentError as error:
@@ -130,7 +138,7 @@ class SafeFile(object):
         return [decode(line) for line in io.BytesIO(content)]
 
     def is_in_place(self):
-        """Return whether the file still has its name in its directory."""
+        """Return whether the directory entry still refers to the file that was opened."""
         return os.path.samestat(os.lstat(self.entry), os.fstat(self.descriptor))
 
     def _open(self, path, flags=O_PATH | os.O_NOFOLLOW):
@@ -148,7 +156,7 @@ class SafeFile(object):
         self.real_path = os.readlink(locate_descriptor(self.descriptor))
 
     def _walk(self):
-        """Follow the path as the kernel would, and note who controls each step. Raises ``OSError``."""
+        """Resolve the path as the kernel would, and record who can replace each component. Raises ``OSError``."""
         root = self.descriptor = self._open("/")
         names, link_count = self.path.split("/"), 0
         while names:
@@ -168,19 +176,19 @@ class SafeFile(object):
                 self.descriptor = root if os.path.isabs(target) else directory
 
     def _check_access(self, uid, flags, verb):
-        """Raise ``RefusalError`` unless a user can open this very file, through all the directories above it."""
+        """Raise ``RefusalError`` unless the given user can open the same file by its full path."""
         real_path = self.real_path
         try:
             with act_as(uid):
                 descriptor = self._open(real_path, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY)
         except OSError as error:
-            subject = self.path if real_path == self.path else "%s, to which %s leads" % (real_path, self.path)
+            subject = self.path if real_path == self.path else "%s, the target of %s" % (real_path, self.path)
             raise RefusalError("the user %s cannot %s %s (%s)" % (find_account(uid)[0], verb, subject, error.strerror))
         if not os.path.samestat(os.fstat(descriptor), os.fstat(self.descriptor)):
             raise RefusalError("someone else is changing %s" % self.path)
 
 
 def read_lines(path, service, **checks):
-    """Return a file's lines with their ends. The arguments are those of ``SafeFile``. Raises ``RefusalError``."""
+    """Open a file with ``SafeFile`` and return its lines, including line endings. Raises ``RefusalError``."""
     with SafeFile(path, service, **checks) as file:
         return file.read_lines()

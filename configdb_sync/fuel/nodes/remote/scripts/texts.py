@@ -1,14 +1,14 @@
-"""Native strings and error messages for all node programs. This runs on a node, under Python 2.7 or 3."""
+"""String helpers and the error class for the programs that run on nodes, under Python 2.7 or 3."""
 
 import sys
 
 
 class RefusalError(Exception):
-    """A message for the operator. It never quotes a value."""
+    """An error whose message is shown to the operator. The message must not contain option values."""
 
 
 def encode(text):
-    """Return the bytes of a native string, or of a text from JSON."""
+    """Encode a native or Unicode string as bytes."""
     if isinstance(text, bytes):
         return text
     return text.encode("utf-8") if sys.version_info[0] == 2 else text.encode("utf-8", "surrogateescape")
