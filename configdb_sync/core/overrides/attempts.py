@@ -1,7 +1,8 @@
-"""Record a rollout's change before any node gets it, and release it when it has passed (U39). No I/O.
+"""Record a rollout's change before any node receives it, and unblock it after it succeeds (U39).
 
-The record is an ``Attempt`` in the rules document, together with the overrides that each node runs. ``blocking`` says
-what it means for a node. This is its life cycle::
+The change is recorded as an *attempt* in the rules document. The document also records each node's *stable overrides*,
+which the node keeps while the change is blocked. A node is *admitted*, or allowed to receive the change, when its batch
+starts. The ``blocking`` module applies attempts to a node. An attempt has this life cycle::
 
     (none) --begin--> unfinished --a rollout succeeds, or no node is waiting for the change--> (none)
                        |      ^
@@ -9,8 +10,11 @@ what it means for a node. This is its life cycle::
                        v      |
     (none) --block-->   failed
 
-Both states block the change, so a rollout that is killed has nothing to clean up. They differ only in whether the next
-rollout needs ``--retry``. A value that was corrected stays on record, because a command may set it again.
+Both states block the change, so no cleanup is needed if a rollout is killed. The only difference is that a failed
+attempt requires ``--retry`` in the next rollout. A failed value remains recorded after it is corrected, because a later
+command may set the same value again.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -36,37 +40,39 @@ from configdb_sync.core.overrides.blocking import (
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress
 from configdb_sync.core.overrides.rules import (
     Attempt,
+    AttemptedLeaf,
+    AttemptedValue,
     Failure,
     RuleSet,
     StableOverrides,
-    TriedLeaf,
-    TriedValue,
 )
 from configdb_sync.core.overrides.service_options import strip_ensure_present
-from configdb_sync.core.overrides.stable_overrides import StableFinder, list_concerned_keys, sort_ids
+from configdb_sync.core.overrides.stable_overrides import StableFinder, list_related_keys, sort_ids
 from configdb_sync.core.overrides.tracking.states import KeyDeployment
 
 FAILURE_ACTION = "failure"
 """The action of the history entry that records a failure."""
 
 ROLLOUT_ACTIONS = FAILURE_ACTION, "retry"
-"""The actions of the history entries that rollouts have written. Only 0.1.2 wrote the second."""
+"""The actions of history entries that are written by rollouts. Only release 0.1.2 wrote ``retry``."""
 
 KeyDigests: TypeAlias = Mapping[str, Mapping[KeyPath, str]]
-"""Versions of keys, as in ``KeyDeployment.digest``, by node ID and key."""
+"""The digests that identify the keys' values (see ``KeyDeployment.digest``), by node ID and key."""
 
 _MAX_LABEL_LENGTH = 160
 
 
 @dataclass(frozen=True)
 class AttemptEditor:
-    """Computes the attempts after an event. Each method for an event returns the rule set to store.
+    """Updates the recorded rollout attempts after an event, such as the start or failure of a batch.
+
+    Each event has a method, which returns the rule set to store.
 
     Attributes:
-        before, after: The rules before and after the event. Both have the stored attempts.
-        nodes: The nodes, with the data of all keys that the attempts and the event concern.
-        deployments: The tracked keys by node ID.
-        iter_raw_versions: Yields the values that a raw override has had, the newest first.
+        before, after: The rule sets before and after the event. Both contain the currently stored attempts.
+        nodes: The node data, which must include every key that the attempts or the event affect.
+        deployments: The deployment state of the overridden keys, by node ID.
+        iter_raw_versions: A function that yields the stored versions of a raw override, newest first.
     """
 
     before: RuleSet
@@ -78,17 +84,23 @@ class AttemptEditor:
     iter_raw_versions: Callable[[RawAddress], Iterable[Json]] = lambda _: ()
 
     def update(self) -> RuleSet:
-        """Follow a change of the overrides, which may correct an attempt, take it back or set it again."""
+        """Update the attempts after an override edit, which may correct, revert or repeat an attempted value."""
         return self._assess(self._finder.record(self.after.attempts, {})).release()
 
     def begin(self, rollout_id: str, keys: KeyDigests, first_ids: Collection[str], *, is_retry: bool) -> RuleSet:
-        """Record the change of a plan's ``keys``, and admit its first nodes. A new plan replaces an earlier one."""
+        """Record the planned change to ``keys`` as an attempt, and unblock it on the nodes in ``first_ids``.
+
+        If this rollout has already recorded a plan, the new plan replaces it.
+        """
         rule_set = self.end(discarded_id=rollout_id)
         rule_set = replace(self, before=rule_set, after=rule_set).add(rollout_id, keys, is_retry=is_retry)
         return replace(self, before=rule_set, after=rule_set).admit(first_ids, is_retry=is_retry)
 
     def add(self, rollout_id: str, keys: KeyDigests, *, is_retry: bool) -> RuleSet:
-        """Make the change of a plan's ``keys`` the newest attempt. If it is on record already, that one continues."""
+        """Record the planned change to ``keys`` as the newest attempt.
+
+        If an existing attempt already covers the change, that attempt is reused.
+        """
         values = tuple(dict.fromkeys(self._iter_planned_values(keys, is_retry=is_retry)))
         attempts = list(self.after.attempts)
         if values:
@@ -98,7 +110,10 @@ class AttemptEditor:
         return self._finder.record(attempts, {})
 
     def admit(self, node_ids: Collection[str], *, is_retry: bool) -> RuleSet:
-        """Let the nodes of a batch have their changes. This needs the data of only those nodes."""
+        """Allow the nodes in a batch to receive the changes that are blocked on them.
+
+        ``self.nodes`` only needs to contain the nodes in the batch.
+        """
         progress = self._assess(self.after)
         attempts = []
         for attempt in self.after.attempts:
@@ -108,15 +123,21 @@ class AttemptEditor:
             attempts.append(replace(attempt, started_ids=sort_ids(admitted_ids)))
         return replace(self.after, attempts=tuple(attempts))
 
-    def fail(self, failure: Failure, withdrawn_ids: Collection[str], given: KeyDigests, untried: KeyDigests) -> RuleSet:
-        """Record that a batch has failed, and block its change again on ``withdrawn_ids``, which have not passed.
+    def fail(
+        self, failure: Failure, withdrawn_ids: Collection[str], preexisting: KeyDigests, unverified: KeyDigests
+    ) -> RuleSet:
+        """Record that a batch has failed, and block its change again.
 
-        ``given`` are the keys that the failed nodes had in their files before the rollout. Those of them that are
-        ``untried`` are blocked with the rest of the change. If the batch brought nothing else, all of them are.
+        Args:
+            failure: The details of the failure, including the failed nodes.
+            withdrawn_ids: The nodes that have not passed their checks. The change is blocked on these nodes again.
+            preexisting: The keys that were already in the failed nodes' files before the rollout. If the batch deployed
+                no other change, all of these keys are blocked.
+            unverified: The preexisting keys that no rollout has checked. They are blocked with the rest of the change.
         """
         started = [entry for entry in self.after.attempts if set(entry.started_ids).intersection(failure.node_ids)]
         if not started:
-            return self.block(failure, given)
+            return self.block(failure, preexisting)
         failed = started[-1]
         failed_ids = set(failed.started_ids).intersection(failure.node_ids)
         if failed.failure:
@@ -130,14 +151,15 @@ class AttemptEditor:
             )
             for attempt in self.after.attempts
         ]
-        _, previous = self._revoke(untried)
+        _, previous = self._revoke(unverified)
         return self._finder.record(attempts, previous, revoked_keys={key for _, key in previous})
 
     def block(self, failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> RuleSet:
-        """Record the failure of ``keys`` that Fuel has given to nodes without a rollout (U42).
+        """Record the failure of ``keys`` that Fuel deployed to nodes outside of a rollout (U42).
 
-        The nodes get their previous overrides again, except those others on which the keys count as deployed. The nodes
-        with ``new_ids`` have just been installed and have no previous ones, so they get what a later node would.
+        The failed nodes return to their previous overrides, as do other nodes on which the same values are not deployed
+        yet. The nodes in ``new_ids`` were just installed and have no previous overrides, so they receive the same
+        overrides as a node that is added later.
         """
         values, previous = self._revoke(keys)
         attempts = list(self.after.attempts)
@@ -155,13 +177,17 @@ class AttemptEditor:
         open_ids: Collection[str] = (),
         unfinished_ids: Collection[str] = (),
     ) -> RuleSet:
-        """End the started batches. A node on which the change is deployed keeps it, and the others are blocked again.
+        """Finish the started batches.
+
+        A node keeps the change if the change is deployed there. On all other nodes, the change is blocked again.
 
         Args:
-            passed: If the rollout has succeeded, the keys of its batches. Their values are released for all nodes.
-            discarded_id: The rollout whose own record is no longer needed.
-            open_ids: The nodes of a batch that is still open. They stay admitted.
-            unfinished_ids: The nodes that have got a part of the change. They stay admitted unless it has failed.
+            passed: The keys that the batches deployed, if the rollout succeeded. Their values are unblocked on all
+                nodes.
+            discarded_id: The ID of a rollout whose attempt is no longer needed and should be deleted.
+            open_ids: The nodes in a batch that is still unfinished. The change remains unblocked on these nodes.
+            unfinished_ids: The nodes that have received only part of the change. The change remains unblocked on these
+                nodes unless it has failed.
         """
         deployed: dict[tuple[str, KeyPath], StableOverrides] = {}
         for attempt in self.after.attempts:
@@ -176,12 +202,13 @@ class AttemptEditor:
                 admitted_ids = sort_ids(kept_ids.intersection(attempt.started_ids))
                 attempts.append(replace(attempt, started_ids=admitted_ids, failure=failure))
         rule_set = self._assess(replace(rule_set, attempts=tuple(attempts))).release(passed)
-        # Once no node is waiting for a key, the nodes that are added later get what the others run now.
+        # Once no node is waiting for a key, nodes that are added later should receive the value that the existing nodes
+        # now use.
         return replace(self, before=rule_set, after=rule_set).update()
 
     def summarize(self, rule_set: RuleSet) -> BlockedChanges:
-        """Return the values that a rule set keeps from at least one node."""
-        values: dict[TriedValue, Attempt] = {}
+        """Return the values that are blocked on at least one node under ``rule_set``."""
+        values: dict[AttemptedValue, Attempt] = {}
         for data in self.nodes:
             values |= find_blocked_changes(data, rule_set, self.now).values
         return BlockedChanges(values=values)
@@ -194,8 +221,8 @@ class AttemptEditor:
         return _AttemptProgress(rule_set, self.nodes, self.now)
 
     def _find_deployed(self, attempt: Attempt, node_ids: Collection[str]) -> dict[tuple[str, KeyPath], StableOverrides]:
-        """Return the overrides of those nodes on which all keys of an attempt are deployed, by node ID and key."""
-        keys = list_concerned_keys([attempt], self.after, self.nodes)
+        """Return the deployed overrides by node ID and key, for the nodes that have fully deployed an attempt."""
+        keys = list_related_keys([attempt], self.after, self.nodes)
         deployed: dict[tuple[str, KeyPath], StableOverrides] = {}
         for data in self.nodes:
             if data.node.id not in node_ids:
@@ -205,9 +232,15 @@ class AttemptEditor:
                 deployed |= {(data.node.id, key): version.overrides for key, version in versions.items()}
         return deployed
 
-    def _revoke(self, keys: KeyDigests) -> tuple[tuple[TriedValue, ...], dict[tuple[str, KeyPath], StableOverrides]]:
-        """Return the values of keys that Fuel has given to nodes, and what each node ran before, by node ID and key."""
-        values: dict[TriedValue, None] = {}
+    def _revoke(
+        self, keys: KeyDigests
+    ) -> tuple[tuple[AttemptedValue, ...], dict[tuple[str, KeyPath], StableOverrides]]:
+        """Find the values to block, and the overrides to restore, for ``keys`` that Fuel has written to nodes.
+
+        Returns:
+            The values to block, and the previous overrides by node ID and key.
+        """
+        values: dict[AttemptedValue, None] = {}
         previous = {}
         failed_versions = {pair for digests in keys.values() for pair in digests.items()}
         for data in self.nodes:
@@ -215,43 +248,45 @@ class AttemptEditor:
             undeployed = {(entry.key, digest) for entry in tracked for digest in entry.read_digests}
             for key, digest in sorted((undeployed & failed_versions).union(keys.get(data.node.id, {}).items())):
                 version = self._finder.identify(data, key, digest)
-                # What a node keeps in place of a blocked value is not a change, so it cannot have failed as one.
+                # Skip a fallback value, which a node keeps while a newer value is blocked. The fallback is not a
+                # change, so the failure must not be attributed to it.
                 if version is not None and not self._finder.is_fallback(data, key, digest):
                     previous[data.node.id, key] = self._finder.find_previous(data, key, digest)
                     new = NodeOverrides(data.node, version.rendering.rules, version.rendering.data.visible_raw)
                     values |= dict.fromkeys(self._iter_values(data, previous[data.node.id, key], new))
         return tuple(values), previous
 
-    def _iter_planned_values(self, keys: KeyDigests, *, is_retry: bool) -> Iterator[TriedValue]:
-        """Yield the values that a plan deploys. Returning a node to its stable overrides is not part of the change."""
+    def _iter_planned_values(self, keys: KeyDigests, *, is_retry: bool) -> Iterator[AttemptedValue]:
+        """Yield the new values that a plan deploys, excluding values that only restore a node's stable overrides."""
         for data in self.nodes:
-            wanted = NodeOverrides.from_rules(data, self.after.rules, self.now)
+            desired = NodeOverrides.from_rules(data, self.after.rules, self.now)
             blocked_keys = find_blocked_changes(data, self.after, self.now).keys
             for key, digest in keys.get(data.node.id, {}).items():
                 if key in blocked_keys and blocked_keys[key].needs_retry and not is_retry:
                     continue
-                values = list(self._iter_values(data, self._finder.find_stable(data, key), wanted))
+                values = list(self._iter_values(data, self._finder.find_stable(data, key), desired))
                 entry = self._finder.get_entry(data, key)
-                if not values and entry and entry.is_untried and entry.digest == digest:
-                    # Fuel has already written this value. The node keeps it, but it is tried together with the others.
-                    values = list(self._iter_values(data, self._finder.find_previous(data, key, digest), wanted))
+                if not values and entry and entry.is_unverified and entry.digest == digest:
+                    # Fuel has already written this value. The node keeps it, but the rollout verifies it together with
+                    # the other values.
+                    values = list(self._iter_values(data, self._finder.find_previous(data, key, digest), desired))
                 yield from values
 
-    def _iter_values(self, data: NodeData, previous: StableOverrides, new: NodeOverrides) -> Iterator[TriedValue]:
-        """Yield what changes about one key when a node gets the ``new`` overrides instead of the ``previous`` ones."""
+    def _iter_values(self, data: NodeData, previous: StableOverrides, new: NodeOverrides) -> Iterator[AttemptedValue]:
+        """Yield the value changes for one key when the ``new`` overrides replace the ``previous`` overrides."""
         key, old = previous.key, NodeOverrides.from_stable(data, [previous])
-        own_values = (get_value(data.values, (source, *key)) for source in data.hierarchy)
-        old_values = [*(override.target for override in reversed(old.list_deciding(key))), *own_values]
+        base_values = (get_value(data.values, (source, *key)) for source in data.hierarchy)
+        old_values = [*(override.target for override in reversed(old.list_deciding(key))), *base_values]
         old_value = next((value for value in old_values if value is not ABSENT), ABSENT)
 
         removal_label = sanitize_line(f"the removal of {format_key(self.masker.mask_path(key))}", _MAX_LABEL_LENGTH)
-        candidates = [TriedValue(key, removal_label, (), rule.scope) for rule in old.rules[-1:]]
+        candidates = [AttemptedValue(key, removal_label, (), rule.scope) for rule in old.rules[-1:]]
         for override in new.list_deciding(key):
             if override.key == key:
-                # A leaf that a more specific rule decides belongs to that rule's value.
+                # If a more specific rule sets a nested key, that key is recorded with the more specific rule.
                 all_leaves = _list_changed_leaves(key, old_value, override.target)
                 leaves = tuple(leaf for leaf in all_leaves if override in new.list_deciding(leaf.key))
-                candidates.append(TriedValue(key, self._format_label(data, override), leaves, None))
+                candidates.append(AttemptedValue(key, self._format_label(data, override), leaves, None))
         return (value for value in candidates if new.introduces(value, old))
 
     def _format_label(self, data: NodeData, override: Override) -> str:
@@ -262,14 +297,14 @@ class AttemptEditor:
 
 @dataclass(frozen=True)
 class _AttemptProgress:
-    """Compares the overrides that the nodes should get with those that they run, according to a rule set."""
+    """Measures how far attempts have progressed, by comparing each node's desired and stable overrides."""
 
     rule_set: RuleSet
     nodes: Sequence[NodeData]
     now: datetime
 
     def release(self, passed: KeyDigests | None = None) -> RuleSet:
-        """Return the rules without the attempts that no longer protect a node. See ``AttemptEditor.end``."""
+        """Return the rule set without the attempts that no longer protect any node. See ``AttemptEditor.end``."""
         attempts = []
         for old in self.rule_set.attempts:
             abandoned = self._list_abandoned(old)
@@ -278,48 +313,52 @@ class _AttemptProgress:
             blocked_values = {value for values in values_by_node.values() for value in values}
             has_passed = all(self._has_passed(value, passed or {}) for value in blocked_values)
             if attempt.failure and not values_by_node.keys().isdisjoint(attempt.failure.node_ids):
-                has_passed = False  # A success on other nodes says nothing about those on which it has failed.
+                # Success on other nodes does not prove that the change works on the nodes where it failed.
+                has_passed = False
             if attempt.needs_retry or attempt.started_ids or not has_passed:
                 attempts.append(attempt)
             elif attempt.failure:
                 attempts.append(replace(attempt, values=abandoned))
-        keys = list_concerned_keys(attempts, self.rule_set, self.nodes)
+        keys = list_related_keys(attempts, self.rule_set, self.nodes)
         stable = tuple(entry for entry in self.rule_set.stable if entry.key in keys)
         return replace(self.rule_set, attempts=tuple(attempts), stable=stable)
 
-    def _list_abandoned(self, attempt: Attempt) -> tuple[TriedValue, ...]:
-        """Return the values that no node's overrides have any longer. An expiry since a failure is no correction."""
-        overrides = list(self._wanted.values())
+    def _list_abandoned(self, attempt: Attempt) -> tuple[AttemptedValue, ...]:
+        """Return the attempted values that the overrides no longer set on any node.
+
+        A rule that has merely expired since the failure is treated as if it still set its value.
+        """
+        overrides = list(self._desired.values())
         if attempt.failure:
             rules, failed_at = self.rule_set.rules, attempt.failure.time
             overrides += [NodeOverrides.from_rules(data, rules, failed_at) for data in self.nodes]
-        return tuple(value for value in attempt.values if not any(wanted.has(value) for wanted in overrides))
+        return tuple(value for value in attempt.values if not any(desired.has(value) for desired in overrides))
 
-    def _has_passed(self, value: TriedValue, passed: KeyDigests) -> bool:
+    def _has_passed(self, value: AttemptedValue, passed: KeyDigests) -> bool:
         return any(
             self._stable[node_id].has(value) and any(is_overlapping(value.key, key) for key in passed[node_id])
             for node_id in passed.keys() & self._stable.keys()
         )
 
     def has_passed_retry(self, attempt: Attempt) -> bool:
-        """Return whether a failed change now runs on all nodes on which it failed, as far as they still exist."""
+        """Return whether a failed change is now deployed on every node where it failed, ignoring deleted nodes."""
         if attempt.failure is None or attempt.is_corrected:
             return False
-        concerned_ids = {node_id for node_id, wanted in self._wanted.items() if any(map(wanted.has, attempt.values))}
+        concerned_ids = {node_id for node_id, desired in self._desired.items() if any(map(desired.has, attempt.values))}
         passed_ids = concerned_ids - self.find_blocked_values(attempt).keys()
-        failed_ids = self._wanted.keys() & attempt.failure.node_ids
+        failed_ids = self._desired.keys() & attempt.failure.node_ids
         return failed_ids <= passed_ids and not passed_ids.isdisjoint(attempt.started_ids)
 
-    def find_blocked_values(self, attempt: Attempt) -> dict[str, list[TriedValue]]:
-        """Return the values of an attempt that each node is waiting for, whether or not its batch has started."""
+    def find_blocked_values(self, attempt: Attempt) -> dict[str, list[AttemptedValue]]:
+        """Return the attempted values that each node has yet to deploy, even if its batch has already started."""
         return {
             node_id: values
-            for node_id, wanted in self._wanted.items()
-            if (values := [value for value in attempt.values if wanted.introduces(value, self._stable[node_id])])
+            for node_id, desired in self._desired.items()
+            if (values := [value for value in attempt.values if desired.introduces(value, self._stable[node_id])])
         }
 
     @cached_property
-    def _wanted(self) -> Mapping[str, NodeOverrides]:
+    def _desired(self) -> Mapping[str, NodeOverrides]:
         return {data.node.id: NodeOverrides.from_rules(data, self.rule_set.rules, self.now) for data in self.nodes}
 
     @cached_property
@@ -328,11 +367,14 @@ class _AttemptProgress:
         return {data.node.id: NodeOverrides.from_stable(data, get_stable(data.node).values()) for data in self.nodes}
 
 
-def _list_changed_leaves(key: KeyPath, old_value: JsonOrAbsent, new_value: JsonOrAbsent) -> list[TriedLeaf]:
-    """Return the leaves in which a value differs. If none does, its data source has changed, and all of them count."""
+def _list_changed_leaves(key: KeyPath, old_value: JsonOrAbsent, new_value: JsonOrAbsent) -> list[AttemptedLeaf]:
+    """Return the leaves (innermost keys) that differ between the old and the new value.
+
+    If the values are equal, only the data source has changed, and all leaves are returned.
+    """
     old_value, new_value = strip_ensure_present(key, old_value), strip_ensure_present(key, new_value)
     leaves: list[tuple[KeyPath, JsonOrAbsent]] = []
     for path in list(find_changed_paths(old_value, new_value, key)) or [key]:
         value = get_value(new_value, path[len(key) :])
         leaves += [(path, value)] if value is ABSENT else iter_leaves(value, path)
-    return sorted(TriedLeaf.build(*leaf) for leaf in leaves)
+    return sorted(AttemptedLeaf.build(*leaf) for leaf in leaves)

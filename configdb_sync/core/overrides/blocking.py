@@ -1,10 +1,16 @@
-"""Decide which overrides a node must not get, because their rollout has not succeeded (U39). This module does no I/O.
+"""Decide which overrides are blocked on a node because their rollout has not succeeded (U39).
 
-There is one rule: if the overrides would give a node any value of an attempt that it does not run already, and its
-batch has not started, then it keeps its stable overrides for *all* keys of that attempt.
+An *attempt* is the recorded change of an unfinished or failed rollout. It blocks a node if both conditions hold:
 
-``render`` applies that rule, and every path to a node leads through ``render``: a sync, a stage of Fuel's deployment,
-``deploy`` and ConfigDB's effective data. The module ``attempts`` maintains the records.
+- The overrides would give the node one of the attempt's values, and the node does not use that value yet.
+- The node's batch has not started.
+
+The node then keeps its *stable overrides*, which it used before the change, for all keys of the attempt.
+
+``render`` enforces the block. Syncs, the stages in Fuel deployments, ``deploy`` and ConfigDB's effective data all
+depend on ``render``, so they cannot bypass it. The ``attempts`` module maintains the attempts.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -24,17 +30,17 @@ from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOver
 from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.rules import (
     Attempt,
+    AttemptedLeaf,
+    AttemptedValue,
     FailedValue,
     Rule,
     RuleSet,
     StableOverrides,
-    TriedLeaf,
-    TriedValue,
     select_active_rules,
 )
 
 FAILURE_HINT = "correct the change, or try it again with `configdb-sync deploy --retry`"
-UNFINISHED_HINT = "unless one is running, continue with `configdb-sync deploy`"
+UNFINISHED_HINT = "if no rollout is running, continue with `configdb-sync deploy`"
 UNFINISHED_CAUSE = "a rollout that has not succeeded yet"
 
 Override: TypeAlias = Rule | RawOverride
@@ -42,29 +48,34 @@ Override: TypeAlias = Rule | RawOverride
 
 @dataclass(frozen=True)
 class NodeOverrides:
-    """A set of overrides of one node. The ``rules`` are in the order in which they are applied."""
+    """A set of overrides for one node. The ``rules`` are sorted in the order in which they are applied."""
 
     node: Node
     rules: Sequence[Rule]
     raw: Sequence[RawOverride]
-    _setters: dict[KeyPath, dict[TriedLeaf, list[Override]]] = field(default_factory=dict, init=False, repr=False)
+    _setters: dict[KeyPath, dict[AttemptedLeaf, list[Override]]] = field(default_factory=dict, init=False, repr=False)
 
     @classmethod
     def from_rules(cls, data: NodeData, rules: Iterable[Rule], now: datetime) -> NodeOverrides:
         """Return the overrides that a node would get at ``now`` if nothing were blocked."""
-        active_rules = [rule for rule in select_active_rules(rules, data.node, now) if not is_left_out(data, rule)]
-        return cls(data.node, active_rules, [raw for raw in data.visible_raw if not is_left_out(data, raw)])
+        active_rules = [
+            rule for rule in select_active_rules(rules, data.node, now) if not is_for_missing_service(data, rule)
+        ]
+        return cls(data.node, active_rules, [raw for raw in data.visible_raw if not is_for_missing_service(data, raw)])
 
     @classmethod
     def from_stable(cls, data: NodeData, entries: Collection[StableOverrides]) -> NodeOverrides:
-        """Return the overrides that a node runs, given its entries of ``RuleSet.stable``."""
-        rules = [rule for entry in entries for rule in entry.rules if not is_left_out(data, rule)]
+        """Return the overrides that a node keeps while a change is blocked, from its ``RuleSet.stable`` entries."""
+        rules = [rule for entry in entries for rule in entry.rules if not is_for_missing_service(data, rule)]
         digests = {(entry.key, digest) for entry in entries for digest in entry.raw_digests}
         raw = [raw for raw in data.visible_raw if (raw.key, compute_digest(raw.value)) in digests]
         return cls(data.node, sorted(rules, key=lambda rule: rule.precedence), raw)
 
     def list_deciding(self, key: KeyPath) -> list[Override]:
-        """Return the overrides that decide a key's value. There are several if they are for different data sources."""
+        """Return the overrides that determine a key's value.
+
+        The list has more than one item if the overrides apply to different data sources.
+        """
         raw_overrides = [raw for raw in self.raw if is_prefix(raw.key, key)]
         deciding: list[Override] = [*raw_overrides]
         # No rule is applied to a top-level key that has a raw override at the node's own level.
@@ -75,8 +86,8 @@ class NodeOverrides:
                     deciding = [*unaffected, rule]
         return deciding
 
-    def list_setters(self, value: TriedValue) -> list[Override]:
-        """Return the overrides that set the leaves of a value, or an empty list unless all leaves are set."""
+    def list_setters(self, value: AttemptedValue) -> list[Override]:
+        """Return the overrides that set an attempted value, or an empty list if any part of the value is not set."""
         setters: list[Override] = []
         for leaf in value.leaves:
             leaf_setters = self._index_setters(leaf.key).get(leaf)
@@ -85,23 +96,29 @@ class NodeOverrides:
             setters += leaf_setters
         return setters
 
-    def _index_setters(self, key: KeyPath) -> Mapping[TriedLeaf, list[Override]]:
-        """Return the deciding overrides of a key by their value. One attempt may ask for a thousand values."""
+    def _index_setters(self, key: KeyPath) -> Mapping[AttemptedLeaf, list[Override]]:
+        """Return the overrides that determine a key's value, indexed by the value that they set.
+
+        The index is cached because a single attempt can require a thousand lookups.
+        """
         if key not in self._setters:
             self._setters[key] = {}
             for override in self.list_deciding(key):
-                self._setters[key].setdefault(TriedLeaf.from_override(key, override), []).append(override)
+                self._setters[key].setdefault(AttemptedLeaf.from_override(key, override), []).append(override)
         return self._setters[key]
 
-    def has(self, value: TriedValue) -> bool:
-        """Return whether these overrides set a value or, if it is a removal, leave its key alone."""
+    def has(self, value: AttemptedValue) -> bool:
+        """Return whether these overrides contain an attempted change.
+
+        If the change is the removal of a rule, the node must be in the rule's scope and the key must not be overridden.
+        """
         if value.removed_scope is None:
             return bool(self.list_setters(value))
         overrides: list[Override] = [*self.raw, *self.rules]
         return value.removed_scope.matches(self.node) and all(override.key != value.key for override in overrides)
 
-    def introduces(self, value: TriedValue, stable: NodeOverrides) -> bool:
-        """Return whether these overrides have a value that ``stable`` lacks, or has in fewer data sources."""
+    def introduces(self, value: AttemptedValue, stable: NodeOverrides) -> bool:
+        """Return whether these overrides set a value that ``stable`` does not set, or sets in fewer data sources."""
         if not self.has(value):
             return False
         new_sources, old_sources = (set(map(_get_source, side.list_setters(value))) for side in (self, stable))
@@ -114,25 +131,25 @@ def _get_source(override: Override) -> str | None:
 
 @dataclass(frozen=True)
 class BlockedChanges:
-    """What the attempts keep from a node.
+    """The changes that are blocked on a node by unfinished or failed rollout attempts.
 
     Attributes:
-        attempts: The attempts that block something.
-        values: The values that the node would otherwise get, each with the attempt that explains why it does not.
-        keys: The keys for which it keeps its stable overrides.
-        raw: The raw overrides that set one of the ``values``.
-        stable_rules: Its stable rules on the ``keys``.
+        attempts: The attempts that block at least one value.
+        values: The blocked values, each mapped to the attempt that blocks it.
+        keys: The keys for which the node keeps its stable (previous) overrides.
+        raw: The raw overrides that set one of the blocked values.
+        stable_rules: The rules that the node continues to use for ``keys``.
     """
 
     attempts: Sequence[Attempt] = ()
-    values: Mapping[TriedValue, Attempt] = field(default_factory=dict)
+    values: Mapping[AttemptedValue, Attempt] = field(default_factory=dict)
     keys: Mapping[KeyPath, Attempt] = field(default_factory=dict)
     raw: Mapping[RawAddress, Attempt] = field(default_factory=dict)
     stable_rules: Sequence[Rule] = ()
 
     @property
     def failures(self) -> tuple[FailedValue, ...]:
-        """The values that need a correction or a retry."""
+        """The failed values, which must be corrected or retried."""
         failures = (
             FailedValue(key=value.key, label=value.label, **asdict(attempt.failure))
             for value, attempt in self.values.items()
@@ -142,7 +159,7 @@ class BlockedChanges:
 
     @property
     def unfinished_keys(self) -> tuple[KeyPath, ...]:
-        """The keys of the values that the next rollout deploys without ``--retry``."""
+        """The blocked keys that the next rollout can deploy without ``--retry``."""
         return tuple(dict.fromkeys(value.key for value, attempt in self.values.items() if not attempt.needs_retry))
 
 
@@ -150,33 +167,35 @@ NOTHING_BLOCKED = BlockedChanges()
 
 
 def find_blocked_changes(data: NodeData, rule_set: RuleSet, now: datetime) -> BlockedChanges:
-    """Return what a node must not get at ``now``.
+    """Return the changes that are blocked on a node at the time ``now``.
 
-    For example, a rollout of ``filter = audit`` and ``pipeline = audti api`` fails, and the operator corrects the
-    pipeline. The node would still get ``filter = audit``, so both keys stay blocked until they have passed together.
+    The keys of an attempt are blocked together. For example, a rollout of ``filter = audit`` and
+    ``pipeline = audti api`` fails, and the operator corrects the typo in the pipeline. The overrides still contain
+    ``filter = audit`` from the failed attempt, so both keys remain blocked until a rollout of both succeeds.
     """
     if not rule_set.attempts:
         return NOTHING_BLOCKED
-    wanted = NodeOverrides.from_rules(data, rule_set.rules, now)
+    desired = NodeOverrides.from_rules(data, rule_set.rules, now)
     stable = NodeOverrides.from_stable(data, rule_set.get_stable(data.node).values())
-    blocking: list[tuple[Attempt, list[TriedValue]]] = []
+    blocking: list[tuple[Attempt, list[AttemptedValue]]] = []
     for attempt in rule_set.attempts:
-        new_values = [value for value in attempt.values if wanted.introduces(value, stable)]
+        new_values = [value for value in attempt.values if desired.introduces(value, stable)]
         if new_values and data.node.id not in attempt.started_ids:
-            # A temporary correction ends without a command that could update the record.
-            is_corrected = attempt.is_corrected and not all(map(wanted.has, attempt.values))
+            # Check the stored flag again. If the correction was a temporary rule, it may have expired without any
+            # command updating the attempt.
+            is_corrected = attempt.is_corrected and not all(map(desired.has, attempt.values))
             blocking.append((replace(attempt, is_corrected=is_corrected), new_values))
 
-    values: dict[TriedValue, Attempt] = {}
+    values: dict[AttemptedValue, Attempt] = {}
     keys: dict[KeyPath, Attempt] = {}
     raw: dict[RawAddress, Attempt] = {}
     # If several attempts block the same key, the newest failure is the one to report.
     for attempt, new_values in sorted(blocking, key=lambda pair: pair[0].needs_retry):
-        setters = [override for value in new_values for override in wanted.list_setters(value)]
+        setters = [override for value in new_values for override in desired.list_setters(value)]
         values |= dict.fromkeys(new_values, attempt)
         keys |= {value.key: attempt for value in attempt.values} | {override.key: attempt for override in setters}
         raw |= {override.address: attempt for override in setters if isinstance(override, RawOverride)}
-    for override, attempt in _find_uncovered_overrides(wanted, stable, rule_set.attempts, keys):
+    for override, attempt in _find_uncovered_overrides(desired, stable, rule_set.attempts, keys):
         keys.setdefault(override.key, attempt)
         if isinstance(override, RawOverride):
             raw.setdefault(override.address, attempt)
@@ -185,14 +204,15 @@ def find_blocked_changes(data: NodeData, rule_set: RuleSet, now: datetime) -> Bl
 
 
 def _find_uncovered_overrides(
-    wanted: NodeOverrides, stable: NodeOverrides, attempts: Sequence[Attempt], keys: Mapping[KeyPath, Attempt]
+    desired: NodeOverrides, stable: NodeOverrides, attempts: Sequence[Attempt], keys: Mapping[KeyPath, Attempt]
 ) -> list[tuple[Override, Attempt]]:
-    """Return the new overrides that would give a node a tried value once the rules on the blocked ``keys`` are gone.
+    """Return the new overrides that would set an attempted value in place of the rules on the blocked ``keys``.
 
-    For example, a raw override may have the same bad value as the blocked rule that hides it.
+    For example, a blocked rule may hide a raw override that has the same bad value. Blocking only the rule would let
+    the raw override reach the node.
     """
-    overrides: list[Override] = [raw for raw in wanted.raw if raw not in stable.raw]
-    overrides += [rule for rule in wanted.rules if rule.key not in keys and rule not in stable.rules]
+    overrides: list[Override] = [raw for raw in desired.raw if raw not in stable.raw]
+    overrides += [rule for rule in desired.rules if rule.key not in keys and rule not in stable.rules]
     uncovered = []
     for override in overrides:
         cause = next((attempt for key, attempt in keys.items() if is_overlapping(key, override.key)), None)
@@ -202,14 +222,17 @@ def _find_uncovered_overrides(
 
 
 def describe_cause(attempt: Attempt) -> str:
-    """Return what blocks the overrides of an attempt, as a noun phrase."""
+    """Return the reason why an attempt's overrides are blocked, as a noun phrase to follow "blocked by"."""
     if attempt.failure and attempt.needs_retry:
         return f"its failure {attempt.failure.circumstances}"
     return UNFINISHED_CAUSE
 
 
-def is_left_out(data: NodeData, override: Rule | RawOverride) -> bool:
-    """Return whether an override has only options of services that a node lacks, and so does not concern it (F10)."""
+def is_for_missing_service(data: NodeData, override: Rule | RawOverride) -> bool:
+    """Return whether an override only sets options of services that are not on the node (F10).
+
+    Such an override does not apply to the node.
+    """
     if override.key[0] != CONFIGURATION_KEY:
         return False
     names = override.key[1:2] or (override.target if isinstance(override.target, dict) else ())
@@ -217,10 +240,11 @@ def is_left_out(data: NodeData, override: Rule | RawOverride) -> bool:
 
 
 def find_covering_block(data: NodeData, override: RawOverride) -> JsonOrAbsent:
-    """Return the block with which a node sees nothing of a raw override, or ``ABSENT`` if there is none.
+    """Return a block that hides a raw override when written at the node's level, or ``ABSENT`` if impossible.
 
-    A block at the node's level hides one above it. But it cannot remove a top-level key, and a raw override at the
-    node's own level is in the very place where that block would go.
+    A block at the node's level hides the same block at a higher level. This does not work if the raw override adds a
+    new top-level key, because a block cannot remove a key. It also does not work if the raw override is at the node's
+    level, because the block would overwrite it.
     """
     source, levels, key = override.address
     if levels == data.node.levels:

@@ -1,7 +1,9 @@
-"""Recognize an option of Cinder that is set in a section from which it is not read (U38). This module does no I/O.
+"""Detect Cinder options that are set in the wrong section of ``cinder.conf`` (U38).
 
-In all of Fuel's releases, each backend in ``enabled_backends`` reads its driver's options from its own section, and
-inherits nothing from ``DEFAULT``. A driver reads ``DEFAULT`` only if there is no such list.
+In all Fuel releases, each backend in ``enabled_backends`` reads its driver options from the backend's section and does
+not inherit them from ``DEFAULT``. A driver reads ``DEFAULT`` only if ``enabled_backends`` is not set.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ class WrongSection(NamedTuple):
 
 
 def find_wrong_section(facts: OptionFacts, planned: PlannedLines) -> WrongSection | None:
-    """Return what is wrong with an option's section once the ``planned`` lines are written, or None (U38)."""
+    """Return a warning if an option will be in the wrong section after the ``planned`` changes, or else None."""
     scope = facts.description.scope
     if scope is None:
         return None
@@ -40,7 +42,7 @@ def find_wrong_section(facts: OptionFacts, planned: PlannedLines) -> WrongSectio
         return None
     advice = f"set {_format_keys(backends, name)}"
     if section != _DEFAULT:
-        message = f"enabled_backends lacks the section of {key}; {advice}, or enable that backend"
+        message = f"the section of {key} is not listed in enabled_backends; {advice}, or enable that backend"
         # NetApp's drivers also read the sections of their partners and replicas, which need not be enabled.
         return WrongSection(message, is_ignored=not name.startswith("netapp_"))
     if scope == "both":
@@ -52,11 +54,14 @@ def find_wrong_section(facts: OptionFacts, planned: PlannedLines) -> WrongSectio
 
 
 def _list_driver_sections(facts: OptionFacts, planned: PlannedLines) -> list[str]:
-    """Return the sections that a node's volume drivers read. A node with only the API and the scheduler has none."""
+    """Return the sections that a node's volume drivers read.
+
+    The list is empty for a node that only runs the Cinder API and scheduler.
+    """
     daemons = [reader for reader in facts.readers if reader.program == "cinder-volume"]
     if not daemons:
         return _list_enabled_backends(facts, None, planned)
-    # For vCenter, Fuel runs further daemons, each of which has its list in a second file.
+    # For vCenter, Fuel runs additional daemons. Each daemon reads enabled_backends from a second file.
     sections: set[str] = set()
     for daemon in daemons:
         sections.update(_list_enabled_backends(facts, daemon, planned) or [_DEFAULT])

@@ -1,4 +1,4 @@
-"""Remove all overrides of an environment in one change, as before uninstalling (U28)."""
+"""Remove all of an environment's overrides in a single change, for example before uninstalling (U28)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Say in the debug log what became of each rule on a node.
+"""Write the outcome of each rule on a node to the debug log.
 
-The log has no values and no keys, because a key can be a secret too, as in ``tokens: {TOKEN: user}``. That also rules
-out ``str(rule)`` and a state's ``cause``. A rule is named by its position in ``override list`` and by its scope.
+The log must not contain values or keys, because even a key can be a secret, as in ``tokens: {TOKEN: user}``. For the
+same reason, do not log ``str(rule)`` or ``NodeState.cause``. Rules are identified by their position in
+``override list`` and by their scope.
 """
 
 from __future__ import annotations
@@ -19,7 +20,10 @@ _LOG = logging.getLogger(__name__)
 
 
 def log_rule_outcomes(rendering: Rendering, rule_set: RuleSet) -> None:
-    """Log whether each rule in force on a node is applied, blocked or shadowed. The rendering is of ``rule_set``."""
+    """Log whether each active rule on a node is applied, blocked or shadowed.
+
+    ``rendering`` must have been computed from ``rule_set``.
+    """
     if not _LOG.isEnabledFor(logging.DEBUG):
         return
     names = {rule: f"rule {number} for {rule.scope}" for number, rule in enumerate(rule_set.rules, 1)}
@@ -41,7 +45,7 @@ def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str
 
 def _describe_obstacle(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
     if rule in rendering.stopped:
-        return "the failure of its value" if rendering.stopped[rule].needs_retry else UNFINISHED_CAUSE
+        return "a failed deployment of its value" if rendering.stopped[rule].needs_retry else UNFINISHED_CAUSE
     for raw in rendering.data.raw:
         if raw.address.key == rule.key[0] and raw.address.levels == rendering.data.node.levels:
             return f"a raw override {raw.address.location}"

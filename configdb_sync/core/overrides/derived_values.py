@@ -1,7 +1,8 @@
 """Track the values that Fuel's ``globals`` task derives from overridden keys.
 
-The task computes ``globals.yaml`` from the base files, and an override never triggers it. A value that it derived from
-an override therefore outlives the override, until the task runs again.
+The task computes ``globals.yaml`` from Fuel's base files, such as ``astute.yaml``. Changing an override does not
+trigger the task. A value that was derived from an override therefore remains in ``globals.yaml`` after the override is
+removed, until the task runs again.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.readers.model import ReaderMap
 
 GLOBALS = "globals"
-"""The data source that the task writes."""
+"""The data source that Fuel's ``globals`` task writes."""
 
 GLOBALS_TASK = "globals"
 
@@ -63,25 +64,31 @@ DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
     "use_ssl": ("nova",),
     "workers_ratio": ("workers_max",),
 }
-"""The task's inputs in fuel-library 9.0 to 10, with patterns for the differently named keys derived from each."""
+"""Maps each input key of the ``globals`` task to glob patterns for the other keys that are derived from it.
+
+The table covers fuel-library 9.0 to 10.
+"""
 
 OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
-"""Leaves that the task derives other keys from, although Fuel leaves them out of its base files."""
+"""Nested keys that the ``globals`` task uses as inputs, although Fuel does not write them to its base files."""
 
 INPUTS_WITH_DEFAULTS = frozenset({"nova_rate_limits"})
-"""Mappings that the task has a default for. A new node has them in no file until the task has run."""
+"""Mappings for which the ``globals`` task provides a default. They are missing on a new node until the task runs."""
 
 _MIN_SUBSTRING_LENGTH = 4
-"""Shorter strings occur in other values by chance."""
+"""The minimum length of a string that is recognized inside another value. Shorter strings match by chance."""
 
 
 def is_read_by_globals_task(source: str) -> bool:
-    """Return whether the task may read a data source. It reads the ``override/`` files only before Fuel 9.2."""
+    """Return whether the ``globals`` task may read a data source.
+
+    The task reads the ``override/`` files only in releases before Fuel 9.2.
+    """
     return source in BASE_SOURCES or source.startswith("override/")
 
 
 def find_affected_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> frozenset[str]:
-    """Return a node's tasks that may read a key, or a key that its ``globals`` task derives from it."""
+    """Return the tasks on a node that may read ``key``, directly or through a derived key in ``globals``."""
     tasks = frozenset(reader.task for reader in reader_map.find_readers(key, roles))
     patterns = DERIVED_KEYS.get(key[0], ())
     if not patterns or GLOBALS_TASK not in tasks:
@@ -93,11 +100,11 @@ def find_affected_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[s
 def find_values_copied_to_globals(
     source: str, key: KeyPath, value: JsonOrAbsent, globals_before: Document, globals_after: Document
 ) -> Iterator[CopiedValue]:
-    """Yield the values that a run of the task took from an override.
+    """Yield the values that a run of the ``globals`` task copied or derived from an override.
 
     Args:
-        source, key, value: The overridden leaf of a file that the task reads.
-        globals_before, globals_after: The node's own values of ``globals`` before and after the task ran.
+        source, key, value: The data source, key path and value of an override in one of the task's input files.
+        globals_before, globals_after: The node's base values in ``globals`` before and after the task ran.
     """
     patterns = DERIVED_KEYS.get(key[0], ())
     for globals_key, block in globals_after.items():
@@ -110,7 +117,8 @@ def find_values_copied_to_globals(
             get_value(globals_after, same_path), value
         ):
             paths.add(same_path)
-        # A scalar input leaves no recognizable copy, as with the log levels that follow from `debug`.
+        # A value that is derived from a scalar may not contain a recognizable copy of it. For example, the log levels
+        # are derived from `debug`.
         if is_derived and len(key) == 1 and globals_key in globals_before:
             paths.add((globals_key,))
         for path in paths:
@@ -125,22 +133,22 @@ def find_values_copied_to_globals(
 
 
 def list_input_keys(derived_key: str) -> list[str]:
-    """Return the top-level keys of the base files from which the task derives a differently named key."""
+    """Return the top-level input keys from which the ``globals`` task computes ``derived_key``."""
     return [key for key, patterns in DERIVED_KEYS.items() if any(fnmatchcase(derived_key, name) for name in patterns)]
 
 
 def contains_copy(leaf: JsonOrAbsent, value: JsonOrAbsent) -> bool:
-    """Return whether a leaf is or includes a string, as a connection URL includes a password."""
+    """Return whether the string ``leaf`` contains ``value``, for example a connection URL containing a password."""
     return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING_LENGTH and value in leaf
 
 
 def is_still_in_globals(copy: CopiedValue, values: Documents) -> bool:
-    """Return whether a node's ``globals`` still has the value that the task copied from an override."""
+    """Return whether a node's ``globals`` data still contains a value that was copied from an override."""
     return compute_digest(get_value(values, (GLOBALS, *copy.key))) == copy.digest
 
 
 def find_stale_copies(copies: Iterable[CopiedValue], effective: Documents) -> list[CopiedValue]:
-    """Return the copies that the node still reads, although their input has changed."""
+    """Return the copied values that are still in ``globals`` although the original value has changed."""
     return [
         copy
         for copy in sorted(copies)

@@ -1,7 +1,9 @@
-"""What the overrides want in the services' files, and what keeps Fuel from writing it (U38). This module does no I/O.
+"""Compute the service option values that the overrides require, and find data that blocks them (U38).
 
-A file is judged against the override, and not against the data that Hiera merges from all files. The merged data may
-say ``ensure: absent`` for the very option that a rule sets.
+A service's configuration file is compared with the override itself, not with the data that Hiera merges from all files.
+The reason is that the merged data may contain ``ensure: absent`` for an option that a rule sets.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -24,37 +26,43 @@ from configdb_sync.core.overrides.service_options import (
 )
 
 _PLAIN_SETTINGS = ("mysql", "rabbitmq", "haproxy")
-"""Fuel's manifests read these entries of ``configuration`` themselves. They are not resource types."""
+"""Entries of ``configuration`` that Fuel's manifests read directly. They are not Puppet resource types."""
 
 
-class WantedOption(NamedTuple):
-    """What an option's file should have. ``key`` is the overridden key that says so. ``texts`` may hold a secret."""
+class DesiredOption(NamedTuple):
+    """The desired value of an option in a service's configuration file.
+
+    Attributes:
+        key: The overridden key that sets the option.
+        texts: The option's values as they should appear in the file. They may contain a secret.
+    """
 
     key: KeyPath
     texts: OptionTexts
 
 
-def list_wanted_options(rendering: Rendering) -> dict[ServiceOption, WantedOption]:
-    """Return the options of known files for which a node's overrides give a value, or say ``ensure: absent``.
+def list_desired_options(rendering: Rendering) -> dict[ServiceOption, DesiredOption]:
+    """Return the service options that a node's overrides set to a value or remove with ``ensure: absent``.
 
-    An override that another file hides is omitted, because Fuel's next deployment would undo it. So is a value with
-    ``%{``, whose text only Hiera knows.
+    Only options in known configuration files are included. An override that is hidden by another Hiera file is omitted,
+    because Fuel's next deployment would undo it. A value that contains ``%{`` is also omitted, because only Hiera can
+    interpolate it.
     """
-    wanted = {}
-    # Of two keys that overlap, the longer one sorts last, and so is named.
+    desired = {}
+    # If two keys overlap, the longer key sorts last and is therefore reported as the option's key.
     for key in sorted(key for key in rendering.targets if key[0] == CONFIGURATION_KEY):
         for source in rendering.targets[key]:
             for path, leaf in iter_option_parameters(key, get_value(rendering.effective, (source, *key))):
                 option = parse_option(path)
                 if option is None or option.resource_type not in OPTION_FILES:
                     continue
-                if (texts := _find_wanted_texts(rendering, path, leaf)) is not None:
-                    wanted[option] = WantedOption(key, texts)
-    return wanted
+                if (texts := _find_desired_texts(rendering, path, leaf)) is not None:
+                    desired[option] = DesiredOption(key, texts)
+    return desired
 
 
-def _find_wanted_texts(rendering: Rendering, path: KeyPath, leaf: Json) -> OptionTexts | None:
-    """Return the lines that an overridden parameter asks for, or None if it does not decide them."""
+def _find_desired_texts(rendering: Rendering, path: KeyPath, leaf: Json) -> OptionTexts | None:
+    """Return the option values that an overridden parameter requires, or None if it does not determine them."""
     if not is_json_equal(_look_up(rendering, path), leaf):
         return None
     if _look_up(rendering, (*path[:-1], "ensure")) == "absent":
@@ -69,9 +77,10 @@ def _look_up(rendering: Rendering, key: KeyPath) -> JsonOrAbsent:
 
 
 def find_blocking_entries(documents: Documents) -> list[KeyPath]:
-    """Return the entries of ``configuration`` that are no Puppet resources, such as ``configuration.mysql``.
+    """Return the entries of ``configuration`` that are not Puppet resources, such as ``configuration.mysql``.
 
-    From Fuel 9.2 on, Puppet gives up on the options when it meets one, and the task still succeeds.
+    In Fuel 9.2 and later, Puppet stops applying service options when it reaches such an entry, but the task still
+    succeeds.
     """
     names: set[str] = set()
     for document in documents.values():

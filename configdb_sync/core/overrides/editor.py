@@ -1,4 +1,7 @@
-"""Change override rules: validate them, store them with a history entry, and render them (U17, U25, U32)."""
+"""Change override rules: validate them, store them with a history entry, and render them (U17, U25, U32).
+
+The editor also stores rollout attempts, which block a change until its rollout succeeds. See the ``attempts`` module.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,10 @@ from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 
 Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
-"""Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
+"""A function that takes the current rules and returns all rules that should exist afterward.
+
+The function is called again if another process changes the rules concurrently.
+"""
 
 _LOG = logging.getLogger(__name__)
 _MAX_TRIES = 30
@@ -57,13 +63,14 @@ _MAX_TRIES = 30
 
 @dataclass(frozen=True)
 class ChangeRequest:
-    """A requested change of the rules.
+    """A request to change the rules.
 
     Attributes:
-        action, reason: For the history entry.
-        check: Called with the validated change before it is stored. It may raise to reject the change.
-        replace_damaged: Start from no rules if the rules document is unreadable or missing.
-        blocks: Changes of raw documents to record for undo. ``RawEditor.write`` makes and records such changes.
+        action, reason: The action and the reason to record in the history entry.
+        check: Called with the validated change before it is stored. It may raise an exception to reject the change.
+        replace_damaged: Start with an empty rule set if the rules document is unreadable or missing.
+        blocks: Changes to raw documents, which are recorded so that they can be undone. ``RawEditor.write`` performs
+            and records these changes.
     """
 
     action: str
@@ -76,13 +83,14 @@ class ChangeRequest:
 
 @dataclass(frozen=True)
 class AttemptRequest:
-    """An event of a rollout, to be recorded with the rules (U39).
+    """A rollout event, such as the start or failure of a batch, to record in the rules document (U39).
 
     Attributes:
-        edit: Returns the rule set after the event. It is called again after a concurrent change.
-        keys: The top-level keys that it concerns, in addition to those of the stored attempts.
-        node_ids: The only nodes that it concerns, or None for all.
-        failure_reason: For a failure, the reason in its history entry. Other events have no entry.
+        edit: A function that returns the rule set after the event. It is called again after a concurrent change.
+        keys: The top-level keys that the event affects. The keys of the stored attempts are always included.
+        node_ids: The nodes that the event affects, or None for all nodes.
+        failure_reason: The reason to record in the history if the event is a failure. Other events are not recorded in
+            the history.
     """
 
     edit: Callable[[AttemptEditor], RuleSet]
@@ -92,9 +100,14 @@ class AttemptRequest:
 
 
 class _PlannedChange(NamedTuple):
-    """The rules to store, the nodes and top-level keys to render them for (None for all keys), and the preview.
+    """A validated rule change that has not been stored yet.
 
-    ``blocked`` is what the attempts block afterward, or None if the change does not concern them.
+    Attributes:
+        rule_set: The rules to store.
+        node_data: The nodes to render.
+        keys: The top-level keys to render, or None for all keys.
+        result: The preview of the change.
+        blocked: The changes that will be blocked afterward, or None if no rollout attempt is affected.
     """
 
     rule_set: RuleSet
@@ -105,13 +118,13 @@ class _PlannedChange(NamedTuple):
 
 
 class WriteAccess(NamedTuple):
-    """What the holder of an environment's lock gives to an editor, so that it can store changes.
+    """The callbacks that an editor needs to store changes. The holder of the environment lock provides them.
 
     Attributes:
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
             was lost or the tenant registry forbids it.
         record_nodes: See ``ChangeTracker.record``.
-        record_blocked: Receives all changes that are blocked on some node, whenever those may have changed.
+        record_blocked: Called with all changes that are blocked on any node, whenever that set may have changed.
     """
 
     check_writable: Callable[[str], None]
@@ -123,13 +136,14 @@ class WriteAccess(NamedTuple):
 class OverrideEditor(OverrideView):
     """Changes the overrides of one environment.
 
-    An editor either has ``access`` and checks its writes with it, or makes a dry run and stores nothing.
+    An editor without ``access`` performs a dry run and stores nothing.
 
     Attributes:
-        access: The permission to write, or None for a dry run.
-        reader_map: The tasks that may read each key, if they are known.
-        has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
-        secret_options: The keys that their services declare as secret. A rule that is set on one is sensitive (U38).
+        access: The callbacks that authorize and record writes, or None for a dry run.
+        reader_map: The Fuel tasks that may read each key, or None if they are unknown.
+        has_nailgun: Whether Nailgun is configured, which is required to run the tasks.
+        secret_options: The keys of options that a service declares as secret. Rules that are set on these keys are
+            marked as sensitive (U38).
     """
 
     access: WriteAccess | None
@@ -155,21 +169,24 @@ class OverrideEditor(OverrideView):
     def change(self, request: ChangeRequest, *, preview_only: bool = False) -> ChangeResult:
         """Change the rules in one conditional write, and render them for the known nodes.
 
-        Another master may change the rules at the same time, because it need not share our lock. The write then fails,
-        and the request is applied again to that master's rules. With ``preview_only``, and in a dry run, nothing is
-        stored.
+        Another master that does not share the environment lock may change the rules concurrently. In that case the
+        write fails, and the request is applied again to the updated rules. Nothing is stored in a dry run or if
+        ``preview_only`` is true.
 
-        Raises ``SettingsError`` for an invalid change, ``DamagedRulesError`` and ``ConfigDBError``.
+        Raises:
+            SettingsError: The change is invalid.
+            DamagedRulesError: The stored rules are unreadable or missing.
+            ConfigDBError: A request to ConfigDB failed.
         """
         validation.check_reason(request.reason)
         for _ in range(_MAX_TRIES):
             document, etag = self.storage.read_rules_document()
             plan = self._plan_change(request, document)
             if preview_only or self.is_dry_run:
-                _LOG.debug("left the rules: this is only a preview")
+                _LOG.debug("did not store the rules: this is only a preview")
                 return plan.result
             if plan.result.change is None:
-                _LOG.debug("left the rules: the request changes nothing")
+                _LOG.debug("did not store the rules: the request changes nothing")
             elif self.storage.write_rules(plan.rule_set, document, etag):
                 _LOG.debug("stored revision %d of the rules", plan.rule_set.revision)
             else:
@@ -178,16 +195,20 @@ class OverrideEditor(OverrideView):
             failpoints.hit("rules-written")
             if plan.blocked is not None:
                 self._require_access().record_blocked(plan.blocked)
-            # From here on the change stands. A node that cannot be rendered is reported, and the next sync repairs it.
+            # The change is now committed. If a node cannot be rendered, the error is reported and the next sync repairs
+            # the node.
             errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
             return replace(plan.result, errors=errors)
         raise _build_contention_error()
 
     def change_attempts(self, request: AttemptRequest) -> BlockedChanges:
-        """Record an event of a rollout, render its effect, and return what is blocked on the request's nodes (U39).
+        """Record a rollout event, render the affected nodes, and return the changes that are blocked on them (U39).
 
-        Raises ``DamagedRulesError`` and ``ConfigDBError``. A node that cannot be rendered is only logged, because each
-        sync renders it again before it writes a file.
+        A failure to render a node is only logged, because every sync renders the node again before writing its files.
+
+        Raises:
+            DamagedRulesError: The stored rules are unreadable or missing.
+            ConfigDBError: A request to ConfigDB failed.
         """
         nodes = [node for node in self.inventory.nodes if request.node_ids is None or node.id in request.node_ids]
         for _ in range(_MAX_TRIES):
@@ -214,7 +235,10 @@ class OverrideEditor(OverrideView):
         raise _build_contention_error()
 
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
-        """Render the current rules, as needed after values or raw overrides change. Return the failures."""
+        """Render the current rules for ``nodes``, and return any errors.
+
+        Call this method after the values or the raw overrides have changed.
+        """
         return self._render_and_store_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
 
     def _plan_change(self, request: ChangeRequest, rules_document: Document) -> _PlannedChange:
@@ -234,7 +258,7 @@ class OverrideEditor(OverrideView):
         attempted_keys = _list_attempted_keys(current)
         concerns_attempts = not edited_keys.isdisjoint(attempted_keys)
         if concerns_attempts:
-            # Correcting one key of an attempt can release its other keys, on any node.
+            # Correcting one key of a failed rollout can unblock the rollout's other keys on any node.
             nodes, keys = self.inventory.nodes, keys | attempted_keys
         if is_damaged:
             # The lost rules may have been rendered into any key of any node.
@@ -256,7 +280,7 @@ class OverrideEditor(OverrideView):
             blocked = attempt_editor.summarize(rule_set)
         rule_set, history_entry = (rule_set, change) if is_changed else (current, None)
 
-        # A rule that was asked for is reported even if it exists already.
+        # A requested rule is reported even if it already exists.
         requested_rules = {rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)}
         result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
         result = replace(
@@ -302,7 +326,11 @@ class OverrideEditor(OverrideView):
     def _find_affected_nodes_and_keys(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
     ) -> tuple[Sequence[Node], set[str]]:
-        """Return the nodes and top-level keys to render. Repeating a request repairs an interrupted rendering."""
+        """Return the nodes and top-level keys to render.
+
+        Requested rules are included even if they are unchanged, so that repeating a request completes an interrupted
+        rendering.
+        """
         rules = {*current.rules} ^ {entry for entry in rules_and_proposals if isinstance(entry, Rule)}
         rules |= {entry.rule for entry in rules_and_proposals if isinstance(entry, Proposal)}
         scopes = {rule.scope for rule in rules}
@@ -316,7 +344,7 @@ class OverrideEditor(OverrideView):
         node_data: Sequence[NodeData],
         current: RuleSet,
     ) -> Rule:
-        """Return the rule to store: a new value is checked against the nodes, and a secret is marked as sensitive."""
+        """Return the rule to store, after validating a new value against the nodes and marking secrets as sensitive."""
         rule = _unwrap_rule(rule_or_proposal)
         is_proposal = isinstance(rule_or_proposal, Proposal)
         nodes_in_scope = [data for data in node_data if rule.scope.matches(data.node)] if is_proposal else []
@@ -366,20 +394,21 @@ class OverrideEditor(OverrideView):
         old_and_new_data: Iterable[tuple[NodeData, NodeData]],
         reported_raw: Iterable[RawOverride] = (),
     ) -> ChangeResult:
-        """Return what rendering ``rule_set`` would do to the nodes. Nothing is stored (U25).
+        """Return the effect that ``rule_set`` would have on the nodes, without storing anything (U25).
 
-        Each node is rendered in memory, which gives the states of the reported overrides, the changes of effective
-        values, and the warnings. For example, let nodes 1 and 2 have ``workers_max: 2`` from Fuel, and node 2 a rule
-        that makes it 4. A new rule ``workers_max = 8`` for all nodes is then pending on node 1 and shadowed on node 2,
-        and the only change of a value is 2 -> 8 on node 1.
+        Each node is rendered in memory to compute the override states, the changes to effective values, and the
+        warnings. For example, suppose that Fuel sets ``workers_max: 2`` on nodes 1 and 2, and that a rule changes it to
+        4 on node 2. A new rule ``workers_max = 8`` for all nodes is then pending on node 1 and shadowed on node 2. The
+        only value change is 2 -> 8 on node 1.
 
         Args:
             rule_set: The rules as they will be after the change.
-            reported_rules, reported_raw: The overrides that get a status in the result.
-            old_and_new_data: Each node's data as it is stored, and as it will be before rendering. The two differ only
-                if raw documents are edited. It is iterated once, so it may read the nodes one at a time.
+            reported_rules, reported_raw: The overrides whose status is included in the result.
+            old_and_new_data: For each node, the stored data and the data to render. They differ only if raw documents
+                are being edited. The iterable is consumed once, so it may read the nodes lazily.
 
-        Unless this is a dry run, raises ``ConfigDBSyncError`` if a data source that would change must not be written.
+        Raises:
+            ConfigDBSyncError: A data source that would change is not writable. This is not checked in a dry run.
         """
         # The masker needs the secrets of one node, so look at the first one ahead of the loop.
         remaining_pairs = iter(old_and_new_data)
@@ -413,7 +442,7 @@ class OverrideEditor(OverrideView):
             for warning in chain(node_warnings, dict.fromkeys(find_fragment_warnings(rendering, self.reader_map))):
                 warnings[warning].append(old_data.node.id)
 
-        # The overrides' own values are masked last, when the secrets of all nodes are known.
+        # Mask the override values last, after the secrets of all nodes have been collected.
         masker = value_changes.masker
         statuses = [self._build_status(rule, states[rule], masker) for rule in rules]
         for address, override in raw_overrides.items():
@@ -447,7 +476,8 @@ class OverrideEditor(OverrideView):
             list_tasks = cache(partial(list_reading_tasks, self.reader_map))
             for rule, affected_nodes in nodes_by_rule.items():
                 readers[rule] = {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
-            # The readers include `globals` where it must run. Keep only the warning that it ignores a data source.
+            # The list of readers already shows where the `globals` task must run. Keep only the warning that the task
+            # ignores a data source.
             for warning in result.warnings:
                 if warning.kind is WarningKind.GLOBALS_INPUT and not warning.data_source:
                     del warnings[warning]
@@ -466,9 +496,9 @@ class OverrideEditor(OverrideView):
     def _render_and_store_nodes(
         self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None
     ) -> tuple[ConfigDBSyncError, ...]:
-        """Render and store the nodes' blocks, and return the errors.
+        """Render and store the nodes' blocks, and return any errors.
 
-        Starts over if a master that does not share our lock changes them at the same time.
+        The operation is retried if another master, which does not share the lock, makes a concurrent change.
         """
         access = self._require_access()
         conflicts: list[ConfigDBSyncError] = []
@@ -483,7 +513,8 @@ class OverrideEditor(OverrideView):
                     self._check_changed_sources_writable(rendering)
                     try:
                         if not any(map(rendering.is_changed, data.values)):
-                            # No conditional write will show that the data, read before the rules changed, is current.
+                            # The node data was read before the rules changed and may be outdated. A conditional write
+                            # would detect this, but there is nothing to write, so check explicitly.
                             self.storage.check_unchanged(data)
                         self.storage.write_rendering(rendering, rule_set.revision, data.values)
                         rendering = rendering.assume_stored(data.ledger)
@@ -506,12 +537,12 @@ def _list_attempted_keys(rule_set: RuleSet) -> set[str]:
 
 
 def _build_contention_error() -> ConcurrentChangeError:
-    message = "the override rules kept changing concurrently, so nothing was stored"
+    message = "someone else kept changing the override rules, so nothing was stored"
     return ConcurrentChangeError(message, hint="try again")
 
 
 def _keep_authors(rules: Iterable[Rule], current: RuleSet) -> list[Rule]:
-    """Return the rules, where each that is only taken over still says who has set it, and when."""
+    """Return the rules, preserving the original author and creation time if only a rule's manager changes."""
     current_by_id = {rule.id: rule for rule in current.rules}
     return [
         replace(rule, author=old.author, created_at=old.created_at)

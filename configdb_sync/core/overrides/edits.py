@@ -1,4 +1,4 @@
-"""How each operation changes the list of rules. No I/O."""
+"""Compute the new list of rules for the set, move and unset operations. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class NoSuchRuleError(SettingsError):
 
 
 def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Proposal]:
-    """Add rules, dropping those that they replace."""
+    """Add the proposed rules, and remove the existing rules that they replace."""
     remaining_rules = [
         rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)
     ]
@@ -29,9 +29,11 @@ def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Pr
 
 
 def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rule]:
-    """Move the rules of one scope to another, keeping their metadata.
+    """Move the rules from one scope to another, keeping their metadata.
 
-    Raises ``NoSuchRuleError`` if there are none, and ``RuleConflictError`` if one would replace a different rule.
+    Raises:
+        NoSuchRuleError: ``old_scope`` has no rules.
+        RuleConflictError: A moved rule would replace a different rule in ``new_scope``.
     """
     moved_rules = [replace(rule, scope=new_scope) for rule in current.rules if rule.scope == old_scope]
     if not moved_rules:
@@ -52,7 +54,7 @@ def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rul
 
 
 def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:
-    """Remove the rules of these scopes and keys. Raises ``NoSuchRuleError`` for a key that has none."""
+    """Remove the rules for these scopes and keys. Raises ``NoSuchRuleError`` if a key has no matching rule."""
     existing_keys = {rule.key for rule in current.rules if rule.scope in scopes}
     for key in keys:
         if key not in existing_keys:
@@ -70,7 +72,8 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
                 hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
             )
-    # On its own, the parameter `secret` would keep the option in Hiera, and so its value in the service's file.
+    # Also remove the option's `secret` parameter. Otherwise the option would remain in Hiera, and its value would
+    # remain in the service's configuration file.
     unset_keys = {*keys, *((*key[:-1], "secret") for key in keys if get_option_title(key))}
     return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in unset_keys]
 

@@ -1,4 +1,7 @@
-"""Whether an override has an effect on a node, or is shadowed or blocked there (U25, U32). No I/O."""
+"""Determine whether an override takes effect on a node, or is shadowed or blocked there (U25, U32, U38).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +34,13 @@ def compute_state(
     missing_ids: Collection[str] = (),
     deployments: Iterable[KeyDeployment] = (),
 ) -> NodeState:
-    """Return the state of one of a node's rules or raw overrides.
+    """Return the state of a rule or raw override on one node.
 
-    ``missing_ids`` are the nodes that the last full sync did not find, and ``deployments`` this node's tracked keys.
+    Args:
+        rendering: The node's rendered overrides.
+        override: A rule or raw override that applies to the node.
+        missing_ids: The nodes that the last full sync did not find.
+        deployments: The deployment state of the node's overridden keys.
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
@@ -57,7 +64,7 @@ def compute_state(
 
 
 def compute_removal_states(rendering: Rendering, deployments: Collection[KeyDeployment]) -> dict[KeyPath, NodeState]:
-    """Return the state of each key whose override is gone, but whose removal is undeployed or blocked on a node."""
+    """Return the states of a node's removed overrides, for removals that are blocked or not yet deployed."""
     key_states = compute_key_states(rendering, deployments)
     states = {key: state for key, state in key_states.items() if key not in rendering.targets}
     for value, attempt in rendering.blocked_changes.values.items():
@@ -71,7 +78,10 @@ def _build_blocked_state(attempt: Attempt) -> NodeState:
 
 
 def find_hidden_list_sources(rendering: Rendering, rule: Rule) -> set[str]:
-    """Return the data sources in which a rule keeps Fuel's change of a list from the node (U32)."""
+    """Return the data sources in which a rule replaces a list that Fuel has since changed.
+
+    The node does not receive Fuel's change to such a list.
+    """
     return {
         source
         for source, key, rule_digest, _ in rendering.data.ledger.changed_lists
@@ -98,10 +108,10 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
 
 
 def _find_shadow_of_later_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
-    """Return the shadowed state of a rule if later rules leave nothing of its effect.
+    """Return the shadowed state if rules that are applied later completely hide ``rule``, or else None.
 
-    A node's rule ``a.x = 3`` shadows ``a.x = 1`` for all nodes. It does not shadow ``a = {x: 1, y: 2}``, as long as
-    that rule still changes ``y``.
+    For example, the node rule ``a.x = 3`` shadows the all-nodes rule ``a.x = 1``. It does not shadow the rule
+    ``a = {x: 1, y: 2}``, provided that this rule still changes ``y``.
     """
     data, top_key = rendering.data, rule.key[0]
     rules = rendering.applied[top_key]
@@ -117,17 +127,17 @@ def _find_shadow_of_later_rule(rendering: Rendering, rule: Rule) -> NodeState | 
     first_match_value, _ = results
     covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
     if not covering_rules and is_json_equal(first_match_value, rule.target):
-        return None  # The later rules only repeat parts of its value.
+        return None  # The later rules only repeat parts of this rule's value.
     blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
     if not is_json_equal(results, _look_up_first_and_merged(data, blocks_without_rule, rule.key)):
-        return None  # A part of its value still reaches the node.
+        return None  # Part of this rule's value still reaches the node.
     winner = (covering_rules or later_rules)[-1]
     return NodeState(State.SHADOWED, str(winner), winner)
 
 
 def _find_shadow_of_unread_file(rendering: Rendering, rule: Rule) -> NodeState | None:
-    """Return the shadowed state of a rule whose key Hiera finds first in a file that is not synced."""
-    # Only the top-level keys of an unread file are known, so whether it hides a part of a mapping is not.
+    """Return the shadowed state if Hiera finds the rule's key first in a file that is not synced, or else None."""
+    # Only the top-level keys of such a file are known, so it is impossible to tell whether it hides a nested key.
     if len(rule.key) == 1 and not isinstance(rule.target, dict | list):
         for gap in rendering.data.find_unread_gaps(rendering.effective, rule.key[0]):
             if gap.unread_file is not None:
@@ -136,7 +146,7 @@ def _find_shadow_of_unread_file(rendering: Rendering, rule: Rule) -> NodeState |
 
 
 def _find_shadow_of_other_source(rendering: Rendering, rule: Rule) -> NodeState | None:
-    """Return the shadowed state of a rule that is limited to one data source, if a lookup prefers another."""
+    """Return the shadowed state if a rule is limited to one data source and Hiera prefers a different source."""
     if rule.data_source is None:
         return None  # Such a rule is rendered into every data source that could hide it.
     blocks = get_blocks(rendering.effective, rule.key[0])
@@ -145,14 +155,17 @@ def _find_shadow_of_other_source(rendering: Rendering, rule: Rule) -> NodeState 
         return NodeState(State.SHADOWED, first_match_winner)
     if merge_winner:
         return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups")
-    # No task reads the options of services by first match.
+    # Fuel tasks never use a first-match lookup for service options.
     if first_match_winner and rule.key[0] != CONFIGURATION_KEY:
         return NodeState(State.SHADOWED, f"{first_match_winner} in first-match lookups")
     return None
 
 
 def _get_overruled_option_state(rendering: Rendering, rule: Rule) -> NodeState | None:
-    """Return the shadowed state of a rule whose values all lose to ``ensure: absent``, or the reverse (U38)."""
+    """Return the shadowed state if all service options in a rule are overruled, or else None.
+
+    An option's value can be overruled by ``ensure: absent``, and ``ensure: absent`` can be overruled by a value.
+    """
     state = None
     for path, leaf in rule.option_parameters.items():
         ensure_key = (*path[:-1], "ensure")
@@ -164,7 +177,8 @@ def _get_overruled_option_state(rendering: Rendering, rule: Rule) -> NodeState |
         elif path[-1] == "value" and get_value(rendering.effective[source], ensure_key) == "absent":
             rules = reversed(rendering.applied[CONFIGURATION_KEY])
             winner = next((other for other in rules if other.option_parameters.get(ensure_key) == "absent"), None)
-            # Rules of equal rank contradict each other, which is a problem and not an intended exception.
+            # If the rules have equal rank, they contradict each other. Report this as a problem rather than as an
+            # intended exception.
             is_intended = winner is not None and winner.outranks(rule)
             cause = str(winner or f"ensure: absent in {source}")
             state = NodeState(State.SHADOWED, cause, winner if is_intended else None)
@@ -187,11 +201,12 @@ def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> Node
     blocks = get_blocks(rendering.effective, top_key)
     keys = []
     for path in find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,)):
-        # A new mapping is judged by its leaves, because a merge may add other files' keys to it without hiding any.
+        # Check each nested key of a new mapping separately. A merge may add keys from other files to the mapping
+        # without hiding any of the overridden keys.
         value = get_block_value(override.value, path)
         keys += [path] if value is ABSENT else [leaf_path for leaf_path, _ in iter_leaves(value, path)]
     hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]
-    # A raw override counts as shadowed only if neither kind of lookup sees any part of it.
+    # A raw override is shadowed only if it is completely hidden from both first-match and merging lookups.
     if hiding_sources and all(
         first_match_winner and merge_winner for first_match_winner, merge_winner in hiding_sources
     ):
@@ -208,7 +223,11 @@ def _look_up_first_and_merged(data: NodeData, blocks: Blocks, key: KeyPath) -> l
 
 
 def _find_hiding_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
-    """Return the causes that hide the value in ``source`` from a first-match lookup and from a merging lookup."""
+    """Return the data sources that hide the value in ``source`` from a first-match and from a merging lookup.
+
+    Each item is None if that kind of lookup finds the value. If Hiera does not read ``source`` at all, both items
+    describe that problem instead.
+    """
     if source not in data.hierarchy:
         cause = None if data.is_read_conditionally(source) else f"hiera.yaml, which does not list {source}"
         return cause, cause

@@ -8,9 +8,9 @@ from configdb_sync.basics.common.times import parse_future_time
 
 
 def parse_expiry(value: str | date) -> datetime:
-    """Return the expiry of an entry in an overrides file. A date means the end of that day. Raises ``SettingsError``.
+    """Parse the expiry time of an entry in an overrides file. Raises ``SettingsError``.
 
-    A duration is refused, because each ``apply`` would extend it.
+    A date means the end of that day. Durations are rejected, because each ``apply`` would postpone the expiry.
     """
     return parse_future_time(value, "the expiry", None)
 

@@ -16,7 +16,7 @@ from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.blocking import is_left_out
+from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.file import (
     Entry,
     FileContent,
@@ -41,12 +41,15 @@ from configdb_sync.errors import SettingsError
 
 
 def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
-    """Return a proposal that recreates one of ``rules`` on these nodes if they have no overrides yet.
+    """Return a proposal (a requested rule) that would recreate ``rule`` on nodes that have no overrides yet.
 
-    It disables as few checks as possible, so that mistakes in later edits of the file are still caught.
+    The proposal disables as few checks as possible, so that mistakes in later edits of the exported file are still
+    caught.
     """
     nodes_in_scope = [
-        replace(data, raw=()) for data in nodes if rule.scope.matches(data.node) and not is_left_out(data, rule)
+        replace(data, raw=())
+        for data in nodes
+        if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
     ]
     if nodes_in_scope:
         for new_key, change_type in ((False, False), (True, False), (False, True)):
@@ -119,7 +122,7 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     rules = rule_set.rules
     stored = list(view.read_nodes(view.inventory.stored_nodes, {rule.key[0] for rule in rules}))
     nodes = [data for data in stored if data.node.id not in view.inventory.removed_ids]
-    # A value's label may be in another rule, or on any node.
+    # The key name that identifies a value as a secret may be in another rule or on any node, so search all documents.
     documents = (document for data in stored for document in render(data, rule_set, view.now).effective.values())
     variables_by_rule = assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
     proposals = [build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]

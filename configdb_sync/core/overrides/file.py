@@ -1,4 +1,7 @@
-"""Parse and format the overrides file (U28, docs/reference/overrides.md). No I/O."""
+"""Parse and format overrides files (U28).
+
+The format is described in docs/reference/overrides.md. This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -27,11 +30,14 @@ from configdb_sync.errors import SettingsError
 _MAX_NAME_LENGTH = 200
 
 _TRANSLATED_FIELDS = frozenset({"scope", "key", "value", "remove", "expires_at", "sensitive"})
-"""The fields of a rule that an entry expresses in its own way."""
+"""The rule fields that have a different name or form in an overrides file."""
 _IMPLIED_FIELDS = frozenset({"author", "created_at", "manager"})
-"""The fields of a rule that follow from applying a file."""
+"""The rule fields that are not in an overrides file, and are filled in when the file is applied."""
 _COPIED_FIELDS = [member for member in fields(Rule) if member.name not in _TRANSLATED_FIELDS | _IMPLIED_FIELDS]
-"""All other fields of a rule, such as ``reason``. An entry has them too, so that the file cannot lose a new one."""
+"""The rule fields, such as ``reason``, that are copied unchanged to and from an overrides file.
+
+The list is computed so that the file format automatically includes any field that is added to ``Rule``.
+"""
 
 _StructT = TypeVar("_StructT", bound=msgspec.Struct)
 
@@ -68,17 +74,17 @@ def _add_copied_fields(base: type[_StructT]) -> type[_StructT]:
 
 @_add_copied_fields
 class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """One rule. It needs exactly one of all, role and node, and exactly one of value and remove."""
+    """One rule. Specify exactly one of 'all', 'role' and 'node', and exactly one of 'value' and 'remove'."""
 
-    key: Annotated[str | tuple[str, ...], Meta(description='a."b.c".d, or a list of segments.')]
+    key: Annotated[str | tuple[str, ...], Meta(description='A dotted key such as a."b.c".d, or a list of segments.')]
     value: Annotated[Json, Meta(description="Any JSON value, {env: NAME}, {file: PATH} or {literal: VALUE}.")] = UNSET
     remove: Annotated[bool, Meta(description="Remove the key.")] = False
     all: Annotated[bool, Meta(description="Apply to all nodes.")] = False
     role: Annotated[str | None, Meta(description="Apply to the nodes with this role.")] = None
     node: Annotated[int | str | None, Meta(description="Apply to the node with this ID or name.")] = None
-    until: Annotated[str | None, Meta(description="A date or time, in UTC unless it has an offset.")] = None
+    until: Annotated[str | None, Meta(description="The expiry date or time, in UTC unless it has an offset.")] = None
     sensitive: Annotated[bool, Meta(description="Always mask the value.")] = False
-    new_key: Annotated[bool, Meta(description="Accept a key that no node in the scope has.")] = False
+    new_key: Annotated[bool, Meta(description="Accept a key that does not exist on any node in the scope.")] = False
     new_node: Annotated[bool, Meta(description="Accept a node or role that is not synced, or lacks the service.")] = (
         False
     )
@@ -95,10 +101,13 @@ class FileContent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True,
     """The override rules of one environment, for `configdb-sync override apply FILE`."""
 
     version: Literal[1]
-    # There is no default: two files called overrides.yaml would prune each other's rules.
-    name: Annotated[str, Meta(description="Identifies the rules that this file manages. Unique to the file.")]
+    # The name does not default to the file name, because two files called overrides.yaml would then prune each other's
+    # rules.
+    name: Annotated[
+        str, Meta(description="A unique name for this file. It identifies the rules that the file manages.")
+    ]
     environment: Annotated[int, Meta(ge=1, le=MAX_ENVIRONMENT_ID)] | None = None
-    complete: Annotated[bool, Meta(description="Any other rule in the environment counts as a difference.")] = False
+    complete: Annotated[bool, Meta(description="Report rules that are not in this file as differences.")] = False
     overrides: tuple[Entry, ...]
 
 
@@ -107,10 +116,13 @@ class OverridesFile:
     """A parsed overrides file.
 
     Attributes:
-        path: The file's location. ``{file: ...}`` is relative to it, or to the working directory if it is None.
-        spellings: Each value with its scalars as written, by entry index, so that ``1.10`` can replace a string.
-        is_openstack_config: It is in Fuel's format, which has no scopes. The caller's replace those of the entries.
-        left_out: The keys of such a file that are no service options.
+        path: The file's location. ``{file: ...}`` references are relative to the file, or to the working directory if
+            the path is None.
+        spellings: The values by entry index, with their scalars exactly as written. This allows ``1.10`` to replace a
+            string without becoming ``1.1``.
+        is_openstack_config: Whether the file is in the ``fuel openstack-config`` format. That format has no scopes, so
+            the caller must supply them.
+        left_out: The keys in an openstack-config file that were skipped because they are not service options.
     """
 
     content: FileContent = field(repr=False)
@@ -130,7 +142,7 @@ class OverridesFile:
 
 @contextmanager
 def add_location_to_errors(path: Path | None, index: int | None = None) -> Iterator[None]:
-    """Add the file, and the entry with this index, to a ``SettingsError``."""
+    """Add the file path and the entry number to any ``SettingsError`` that is raised in the ``with`` block."""
     try:
         yield
     except SettingsError as error:
@@ -158,20 +170,23 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
 
 
 def _build_structure_error(error: Exception) -> InvalidFileError:
-    """Return the error for a file with a wrong field. It numbers the entries from 1, as all other errors do."""
+    """Return the error for a file that has an invalid field. Entries are numbered from 1, as in other errors."""
     reason = describe_validation_error(error, (*Entry.__struct_fields__, *FileContent.__struct_fields__))
     if match := re.search(r"\$\.overrides\[([0-9]+)\]", reason):
         reason = f"entry {int(match[1]) + 1}: {reason}"
-        advice = f"an entry is for one role, one node or all, and may have {', '.join(Entry.__struct_fields__)}"
+        advice = (
+            f"an entry applies to one role, one node or all nodes; its fields are {', '.join(Entry.__struct_fields__)}"
+        )
     else:
-        advice = f"the top level may have {', '.join(FileContent.__struct_fields__)}"
+        advice = f"the top-level fields are {', '.join(FileContent.__struct_fields__)}"
     return InvalidFileError(f"the overrides file is invalid: {reason}", hint=f"{advice}; {InvalidFileError.hint}")
 
 
 def _convert_openstack_config(config: OpenStackConfig, path: Path | None) -> OverridesFile:
     if not config.values:
         raise InvalidFileError(
-            "the file has neither `version` and `overrides`, nor a service option in the format of openstack-config"
+            "the file is neither an overrides file (with `version` and `overrides`) nor an openstack-config file with"
+            " a service option"
         )
     name = f"openstack-config:{path.name if path else '-'}"
     check_name(name)
@@ -195,7 +210,7 @@ def check_name(name: str) -> None:
 
 
 def get_copied_fields(source: Rule | Entry) -> dict[str, Any]:
-    """Return the fields that a rule and its entry have in common and that need no translation, by name."""
+    """Return the fields that are copied unchanged between a rule and its file entry, by name."""
     return {member.name: getattr(source, member.name) for member in _COPIED_FIELDS}
 
 
@@ -228,7 +243,7 @@ def _is_literal_wrapper(value: Json) -> bool:
 
 
 def _convert_until_dates_to_text(entries: Json) -> None:
-    """Turn each unquoted ``until`` back into text."""
+    """Convert ``until`` fields that YAML parsed as dates back to strings."""
     for entry in entries if isinstance(entries, list) else ():
         if isinstance(entry, dict) and isinstance(entry.get("until"), date):
             entry["until"] = entry["until"].isoformat()

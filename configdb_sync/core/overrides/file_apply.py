@@ -1,4 +1,4 @@
-"""Read, check and apply an overrides file, with the values that it refers to (U28)."""
+"""Read, validate and apply an overrides file, and resolve its file and variable references (U28)."""
 
 from __future__ import annotations
 
@@ -43,7 +43,8 @@ from configdb_sync.errors import SettingsError
 class ApplyOptions:
     """The keyword arguments of ``Overrides.apply``.
 
-    ``resolved_values`` keeps each entry's value by its index. A trial precedes the change, and a pipe can be read once.
+    ``resolved_values`` caches each entry's value by entry index. The cache is needed because a dry run precedes the
+    real change, and a referenced file may be a pipe that can only be read once.
     """
 
     node: Names | None
@@ -64,7 +65,7 @@ def read_overrides_file(path: Path) -> OverridesFile:
 
 
 def check_overrides_file(file: OverridesFile) -> None:
-    """Run the checks of the entries that need neither ConfigDB nor a referenced value. Raises ``SettingsError``."""
+    """Validate the entries without contacting ConfigDB or reading referenced values. Raises ``SettingsError``."""
     indexes_by_id: dict[tuple[object, ...], int] = {}
     for index, entry in enumerate(file.content.overrides):
         with add_location_to_errors(file.path, index):
@@ -102,7 +103,8 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
     if file.is_openstack_config:
-        undeclared_rules, unmanaged_rules = (), ()  # Such files add up, so none of them lacks a rule.
+        # openstack-config files are cumulative, so a rule that is missing from one file is not a difference.
+        undeclared_rules, unmanaged_rules = (), ()
     has_other_rules = any(not rule.is_expired(editor.now) for rule in (*undeclared_rules, *unmanaged_rules))
     is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
     return ApplyResult(
@@ -129,7 +131,7 @@ def _build_file_edit(
             expires_at = None if entry.until is None else parse_expiry(entry.until)
             if expires_at and expires_at <= editor.now:
                 expired_keys.append(key)
-                # The node and the secret of an expired entry may be long gone.
+                # The node or secret that an expired entry refers to may no longer exist.
                 with suppress(UnknownNodeError, AmbiguousNodeError):
                     is_temporary = True
                     expiry_by_rule_id[_resolve_scope(editor, entry), key, is_temporary] = expires_at
@@ -138,7 +140,7 @@ def _build_file_edit(
 
     superseded_ids = set()
     if scopes:
-        # A file for openstack-config names no nodes, so each entry is repeated for the scopes that the caller gave.
+        # An openstack-config file does not specify nodes, so repeat each entry for every scope from the caller.
         proposals = [replace(item, rule=replace(item.rule, scope=scope)) for scope in scopes for item in proposals]
         superseded_ids = {
             replace(item.rule, key=key).id for item in proposals for key in list_superseded_keys(item.rule.key)
@@ -155,7 +157,7 @@ def _build_proposal(
     key: KeyPath,
     expires_at: datetime | None,
 ) -> Proposal:
-    """Return the rule that the entry at ``index`` asks for. Either the entry or the options can waive a check."""
+    """Return the proposed rule for the entry at ``index``. Checks can be disabled by the entry or by ``options``."""
     entry = file.content.overrides[index]
     if index not in options.resolved_values:
         directory = file.path.parent if file.path else Path()
@@ -183,12 +185,15 @@ def _build_proposal(
 
 
 def _resolve_file_scopes(view: OverrideView, file: OverridesFile, options: ApplyOptions) -> list[Scope]:
-    """Return the scopes for an openstack-config file, and none for an overrides file. Raises ``SettingsError``."""
+    """Return the scopes that the caller selected for an openstack-config file. Raises ``SettingsError``.
+
+    The list is empty for an overrides file, because its entries specify their scopes.
+    """
     has_scope = options.all_nodes or options.node is not None or options.role is not None
     if not file.is_openstack_config:
         if has_scope:
             raise SettingsError(
-                "the entries of an overrides file have their own scopes",
+                "you cannot select nodes, because the entries of an overrides file have their own scopes",
                 hint="leave out `node`, `role` and `all_nodes`",
             )
         return []
@@ -222,10 +227,15 @@ def _resolve_value(entry: Entry, key: KeyPath, spelling: Json, directory: Path) 
 
 
 def _read_reference(reference: Reference, directory: Path, *, private: bool) -> tuple[Json, Json]:
-    """Return the value that an entry refers to and, if it is YAML, its spelling. Raises ``SettingsError``."""
+    """Read a value from a referenced file or environment variable. Raises ``SettingsError``.
+
+    Returns:
+        The parsed value, and the same value with its scalars exactly as written. The second item is None unless the
+            reference has the type ``yaml``.
+    """
     typed.check_storable_strings([reference.file, reference.env])
     if reference.file:
-        hint = "a relative path starts at the overrides file"
+        hint = "relative paths are resolved from the directory of the overrides file"
         text = read_text_file(directory / reference.file, "the value file", hint, private=private)
         text = text.removesuffix("\n").removesuffix("\r")
     elif reference.env in os.environ:

@@ -1,4 +1,8 @@
-"""How applying an overrides file changes the list of rules (U28). No I/O."""
+"""Compute the new list of rules when an overrides file is applied (U28).
+
+A file *manages* the rules that it has set. It *takes over* a rule that was previously set by another file or on the
+command line. This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -18,24 +22,24 @@ class TakeoverError(SettingsError):
 
 
 def describe_manager(rule: Rule) -> str:
-    """Return who manages a rule, as a noun phrase."""
+    """Return the overrides file that manages a rule, or else the rule's author, as a noun phrase."""
     return f"the file {rule.manager!r}" if rule.manager else rule.author
 
 
 def describe_origin(rule: Rule) -> str:
-    """Return where a rule is taken over from, as a noun phrase."""
+    """Return where a rule was set (an overrides file or the command line), as a noun phrase."""
     return f"the file {rule.manager}" if rule.manager else "the command line"
 
 
 @dataclass(frozen=True)
 class FileEdit:
-    """The entries of one overrides file.
+    """The rule changes that one overrides file requests.
 
     Attributes:
-        name: The file's name, which is the manager of its rules.
+        name: The file's ``name`` field, which is recorded as the manager of its rules.
         proposals: The entries that have not expired.
-        expired: The expiry times of the other entries.
-        superseded: The file's own rules with these IDs are removed even without ``prune``.
+        expired: The expiry times of the expired entries.
+        superseded: The IDs of rules to remove even without ``prune``, provided that this file manages them.
     """
 
     name: str
@@ -63,7 +67,7 @@ class FileEdit:
         return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared_ids)
 
     def find_unmanaged(self, current: RuleSet) -> tuple[Rule, ...]:
-        """Return the rules in force that the file neither manages nor declares."""
+        """Return the active rules that the file neither manages nor declares."""
         declared_ids = {proposal.rule.id for proposal in self.proposals}
         return tuple(
             rule
@@ -72,9 +76,10 @@ class FileEdit:
         )
 
     def is_difference(self, change: Change) -> bool:
-        """Return whether a change does more than take rules over, mark them as sensitive, or drop expired ones.
+        """Return whether a change should be reported as a difference between the file and the stored rules.
 
-        Applying a fresh export may do those things, although it equals the rules.
+        Changing a rule's manager, marking a rule as sensitive and removing an expired rule are not differences. They
+        can occur even when a file is applied immediately after it was exported.
         """
         added, removed = (
             {replace(rule, manager=None, sensitive=False) for rule in rules if not rule.is_expired(self.now)}
@@ -87,7 +92,7 @@ class FileEdit:
         return tuple(rule for rule in change.removed if rule.manager != self.name)
 
     def check_takeovers(self, change: Change) -> None:
-        """Raise ``TakeoverError`` if a rule that is taken over gets another value or data source."""
+        """Raise ``TakeoverError`` if the file changes the value or data source of a rule that it does not manage."""
         added_rules = {rule.id: rule for rule in change.added}
         conflicts = [
             f"{rule} (set by {describe_manager(rule)})"

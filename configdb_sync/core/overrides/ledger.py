@@ -1,4 +1,8 @@
-"""The per-node list of rendered and synced overrides. It is stored in ConfigDB and has digests, never values."""
+"""The ledger, which records the overrides that were rendered for a node and synced to its files.
+
+Each node has one ledger, stored in ConfigDB. It is used to distinguish rendered blocks from raw overrides, and pending
+keys from synced keys. A ledger contains only digests, never the values themselves.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ _DIGEST_LENGTH = 24
 
 
 def compute_digest(value: JsonOrAbsent) -> str:
-    """Return the digest that a ledger keeps of a value. ``ABSENT`` has the empty digest."""
+    """Return the short digest that represents a value in a ledger. The digest of ``ABSENT`` is an empty string."""
     return "" if value is ABSENT else sys.intern(hash_block(value)[:_DIGEST_LENGTH])
 
 
@@ -48,7 +52,7 @@ class HeldBackValue(NamedTuple):
 
 
 class ChangedList(NamedTuple):
-    """A list that Fuel changed while a rule replaced it. ``digest`` is that of Fuel's list before the change."""
+    """A list that Fuel changed while a rule was overriding it. ``digest`` identifies Fuel's list before the change."""
 
     data_source: str
     key: KeyPath
@@ -57,7 +61,7 @@ class ChangedList(NamedTuple):
 
 
 class CopiedValue(NamedTuple):
-    """A value in ``globals`` that Fuel's task took from an overridden key of a base file."""
+    """A value that Fuel's ``globals`` task copied or derived from an overridden key in one of its input files."""
 
     key: KeyPath
     digest: str
@@ -67,10 +71,9 @@ class CopiedValue(NamedTuple):
 
 
 class PluginCopy(NamedTuple):
-    """A value that appeared in a plugin's file while the same key of ``input_source`` was overridden with it.
+    """An overridden value from ``input_source`` that has appeared under the same key in a plugin's file.
 
-    ``is_whole_block`` means that the rest of the input's top-level key came with it. See
-    ``core.sync.attribute.plugin_copies``.
+    ``is_whole_block`` is true if the entire top-level block was copied. See ``core.sync.attribute.plugin_copies``.
     """
 
     data_source: str
@@ -88,7 +91,7 @@ class Ledger:
         revision: The revision of the rules that was last rendered.
         rendered: The blocks that were rendered from rules or inherited overrides. Every other block is a raw override.
         pending: Blocks that are about to be written, so that they are recognized after a crash.
-        synced: What the last sync left in the node's files; see ``tracking.pending.digest_files``.
+        synced: Digests of the overridden keys in the files after the last sync. See ``tracking.pending.digest_files``.
     """
 
     revision: int = 0
@@ -102,10 +105,11 @@ class Ledger:
 
     @classmethod
     def from_document(cls, document: Document) -> Ledger:
-        """Parse the stored document. Raises ``NewerFormatError``.
+        """Parse a stored ledger. Raises ``NewerFormatError``.
 
-        A damaged field counts as lost, and the others are kept. That deletes nothing: a block that the ledger does not
-        list counts as a raw override, which is never changed, and the rules on it are reported as blocked.
+        Damaged fields are ignored, and the remaining fields are kept. This cannot cause an override to be deleted. A
+        block that is missing from the ledger is treated as a raw override and left unchanged, and the rules for that
+        block are reported as blocked.
         """
         formats.LEDGER.check(document)
         try:
@@ -122,20 +126,23 @@ class Ledger:
         """Return the document to store."""
         if self == Ledger():
             return {}
-        return formats.LEDGER.stamp(msgspec.json.decode(msgspec.json.encode(self, order="deterministic")))
+        return formats.LEDGER.add_version(msgspec.json.decode(msgspec.json.encode(self, order="deterministic")))
 
     @property
     def blocks(self) -> frozenset[BlockDigest]:
-        """All blocks that count as rendered."""
+        """All rendered blocks, including blocks whose write may not have finished."""
         return self.rendered | self.pending
 
     @property
     def needs_rules(self) -> bool:
-        """Whether blocks were rendered while a rules document existed. Inherited overrides need none."""
+        """Whether this ledger shows that a rules document must exist.
+
+        Rendered blocks alone do not prove this, because inherited raw overrides are rendered even without rules.
+        """
         return bool(self.revision and self.blocks)
 
     def without_blocks(self, data_source: str, keys: Collection[str]) -> Ledger:
-        """Return the ledger without these blocks, so that they count as raw overrides regardless of their values."""
+        """Return a copy of the ledger without these blocks, so that they are treated as raw overrides."""
         released_blocks = {block for block in self.blocks if block.data_source == data_source and block.key in keys}
         return replace(self, rendered=self.rendered - released_blocks, pending=self.pending - released_blocks)
 

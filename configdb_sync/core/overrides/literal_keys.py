@@ -1,7 +1,10 @@
-"""Recognize raw overrides whose keys are written as on the command line (F11). No I/O.
+"""Detect raw overrides that mistakenly use the command line's key syntax (F11).
 
-The commands parse ``nova.conf:DEFAULT/debug`` and ``rabbit.user`` as paths. In a document, each is just the name of one
-key. tuning-box accepts any name, and a manifest could read it, so such a key gets a warning and is not refused.
+Commands parse ``nova.conf:DEFAULT/debug`` and ``rabbit.user`` as paths to nested keys. In a document, the same strings
+are literal key names. Such a key causes a warning rather than an error, because tuning-box accepts any name and a
+manifest could read the key.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -22,16 +25,19 @@ _OPTION_LIKE = re.compile(rf"[\w/-]+\.(conf|ini)\b|DEFAULT/|{CONFIGURATION_KEY}\
 _DOTTED = re.compile(r"[A-Za-z_][\w-]*(\.[\w/-]+)+")
 _ANY_OPTION = (CONFIGURATION_KEY, "SERVICE_config", "SECTION/OPTION", "value")
 _OPTION_SOURCE = "override/common"
-"""In Fuel's hierarchy, it wins over the files of ``fuel openstack-config`` and loses to the options of rules."""
+"""The data source to recommend for raw overrides of service options.
+
+In Fuel's hierarchy, it has priority over ``fuel openstack-config`` files, but not over options that are set by rules.
+"""
 
 
 def is_path_like(name: str) -> bool:
-    """Return whether the name of one key looks like a service option or like the path of a nested key."""
+    """Return whether a literal key name looks like a service option or a dotted path."""
     return bool(_OPTION_LIKE.match(name) or _DOTTED.fullmatch(name) or guess_option_key((name,)))
 
 
 def describe_literal_keys(overrides: Document) -> list[str]:
-    """Return a warning with the form that works for each mistaken key of a document. No value is shown."""
+    """Return a warning for each malformed key in a document. Warnings show the correct form, but never a value."""
     messages = (_describe_key(name, value) for name, value in overrides.items())
     return [message for message in messages if message is not None]
 
@@ -49,12 +55,12 @@ def _describe_key(name: str, value: Json) -> str | None:
     path = tuple(name.split("."))
     return (
         f"{subject}, not a nested key; instead, write {_format_document(path)} together with all other keys of"
-        f" {path[0]}, or set a rule on {name}"
+        f" {path[0]}. Alternatively, set a rule on {name}"
     )
 
 
 def _describe_incomplete_option(block: Json) -> str | None:
-    """Return a warning if an option is below ``configuration``, but lacks one of the levels there."""
+    """Return a warning if an option in the ``configuration`` block is missing a level of nesting."""
     path = find_missing_mapping((CONFIGURATION_KEY,), block)
     match path:
         case [_, resource_type, _] if resource_type in OPTION_FILES:
@@ -69,7 +75,10 @@ def _describe_incomplete_option(block: Json) -> str | None:
 
 
 def _find_intended_option(name: str) -> KeyPath | None:
-    """Return the path of the option that a name stands for, with placeholders if it only looks like one."""
+    """Return the key path of the service option that ``name`` was probably meant to set, or None.
+
+    If the name resembles an option but cannot be parsed, the path contains placeholders.
+    """
     with suppress(SettingsError):
         if path := parse_option_key(guess_option_key((name,)) or name):
             return path

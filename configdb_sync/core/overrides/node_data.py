@@ -1,4 +1,4 @@
-"""The input of rendering: a node's own values, its hierarchy and its current overrides."""
+"""The input for rendering a node: its base values, its Hiera hierarchy and its current overrides."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Documents: TypeAlias = Mapping[str, Document]
 """Documents by data source."""
 
 LevelDocuments: TypeAlias = Sequence[tuple[Document, Document]]
-"""The values and overrides of one data source at consecutive levels, ending with the node's."""
+"""The (values, overrides) pairs of one data source at consecutive levels, ending with the node's level."""
 
 
 class RawAddress(NamedTuple):
@@ -31,7 +31,7 @@ class RawAddress(NamedTuple):
 
     @property
     def location(self) -> str:
-        """The document, for messages: ``in astute at /nodes/2/``."""
+        """The data source and level, formatted for messages: ``in astute at /nodes/2/``."""
         return f"in {self.data_source} at {format_level_path(self.levels)}"
 
 
@@ -40,8 +40,9 @@ class RawOverride:
     """An override that was written to ConfigDB directly. It replaces an entire top-level key.
 
     Attributes:
-        hidden_by: The deeper level that wins on this node, if any.
-        needs_rendering: ConfigDB would prefer a value at a deeper level, so the node needs a copy of the override.
+        hidden_by: The more specific level that hides this override on the node, if any.
+        needs_rendering: Whether the override must be copied to the node's level. This is the case if a more specific
+            level has a value, which ConfigDB would otherwise prefer.
     """
 
     address: RawAddress
@@ -51,28 +52,29 @@ class RawOverride:
 
     @property
     def key(self) -> KeyPath:
-        """The top-level key, as a path like a rule's."""
+        """The top-level key as a key path, for compatibility with ``Rule.key``."""
         return (self.address.key,)
 
     @property
     def target(self) -> Json:
-        """The value, under the name that a rule has for it."""
+        """An alias of ``value``, for compatibility with ``Rule.target``."""
         return self.value
 
 
 @dataclass(frozen=True)
 class NodeData:
-    """Everything about a node that its overrides depend on.
+    """The data that is needed to render a node's overrides.
 
     Attributes:
-        hierarchy: The data sources that every lookup reads, the highest priority first.
-        values: The values without any override, for every data source that the node may have.
+        hierarchy: The data sources that every lookup reads, highest priority first.
+        values: The values without overrides, for every data source that the node may have.
         rendered: The blocks that were last rendered from rules and inherited overrides.
         raw: The raw overrides at the node's level and above it.
-        keys: The top-level keys that the data is restricted to, or None if it is complete.
-        gaps: What else Hiera may read. Their positions refer to ``hierarchy``.
-        missing_types: The resource types of the services that the node lacks. See ``node_services``.
-        last_synced: The stored ``Ledger.synced``, if ``ledger`` has what the watch has seen in its place.
+        keys: The top-level keys that the data is restricted to, or None if the data is complete.
+        gaps: Additional sources that Hiera may read. Their positions are relative to ``hierarchy``.
+        missing_types: The Puppet resource types of services that are not on the node. See ``node_services``.
+        last_synced: The stored value of ``Ledger.synced``. It is set only if ``ledger.synced`` has been replaced with
+            the digests that the watcher observed.
     """
 
     node: Node
@@ -88,7 +90,10 @@ class NodeData:
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:
-        """What the last sync left in the files. The watch also notes keys that no sync has written yet (U42)."""
+        """The digests of the overridden keys in the node's files, as recorded by the last sync (U42).
+
+        Unlike ``ledger.synced``, this excludes the watcher's observations, which can cover keys that were never synced.
+        """
         return self.ledger.synced if self.last_synced is None else self.last_synced
 
     @classmethod
@@ -155,7 +160,7 @@ class NodeData:
 
     @cached_property
     def base(self) -> Documents:
-        """What rules are applied to: the node's own values with the inherited overrides."""
+        """The documents that rules are applied to: the node's values, combined with the inherited raw overrides."""
         return {
             **self.values,
             **{source: {**self.values[source], **blocks} for source, blocks in self.inherited.items()},
@@ -166,7 +171,7 @@ class NodeData:
         return is_caller_specific(source) or any(gap.data_source == source for gap in self.gaps)
 
     def find_unread_gaps(self, effective: Documents, key: str) -> list[HierarchyGap]:
-        """Return the gaps with unknown values that may hide a top-level key of the effective data."""
+        """Return the hierarchy entries whose contents are unknown and that may hide a top-level key."""
         depths = (index for index, source in enumerate(self.hierarchy) if key in effective.get(source, {}))
         search_depths = {key: next(depths, len(self.hierarchy))}
         return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]

@@ -1,10 +1,14 @@
-"""Decide which services a node has, so that it gets no option of another (F10). This module does no I/O.
+"""Determine which services a node has, so that it only receives options for those services (F10).
 
-From Fuel 9.2 on, the task ``create_resources`` writes every option in a node's Hiera data, in every deployment. It
-fails if the service's directory is missing. So a sync notes which of the services' files exist, and those decide.
+In Fuel 9.2 and later, the ``create_resources`` task writes every option in a node's Hiera data during each deployment.
+The task fails if a service's directory is missing. Each sync therefore records which service configuration files exist
+on the node, and only options for those files are rendered.
 
-A node that has none of them is either new or runs no such service. A new node gets its packages after the stage
-``main``, so its roles and Fuel's settings must tell. If they leave any doubt, the option waits until the file is seen.
+A node without any such file is either new or does not run these services. Packages are installed on a new node only
+after the ``main`` stage, so its services are predicted from its roles and Fuel's settings. If the prediction is
+uncertain, the option is omitted until a sync finds the file.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -41,7 +45,7 @@ _OPTIONAL_TYPES: Mapping[str, _TypesByRole] = {
     "murano": {"controller": ("murano_config",)},
     "sahara": {"controller": ("sahara_config",)},
 }
-"""The same for the services that an environment can switch off, by the setting that does it."""
+"""The resource types of optional services, by the Fuel setting that enables the service and then by role."""
 
 _NEUTRON_SERVER_TYPES = ("neutron_config", "neutron_api_config")
 _NEUTRON_AGENT_TYPES = {
@@ -51,15 +55,22 @@ _NEUTRON_AGENT_TYPES = {
     ),
     "compute": ("neutron_config", "neutron_agent_ovs"),
 }
-"""A network plugin replaces these, and its name does not show that it is one."""
+"""The resource types of the Neutron agents, by role.
+
+A network plugin replaces the agents, and such a plugin cannot be recognized by its name. These types are therefore only
+predicted if no other plugin is enabled.
+"""
 
 _ALL_TYPES = frozenset(OPTION_PATHS)
 
 
 def find_missing_types(node: Node, settings: Document, seen_types: Collection[str]) -> frozenset[str]:
-    """Return the resource types of ``OPTION_PATHS`` whose files a node does not have, and is not certain to get.
+    """Return the resource types in ``OPTION_PATHS`` whose configuration files are not expected on a node.
 
-    ``settings`` are Fuel's own, because an override cannot switch a task on. ``seen_types`` are from the last sync.
+    Args:
+        node: The node. Its roles are used to predict its services if ``seen_types`` is empty.
+        settings: Fuel's settings without overrides, because an override cannot enable a task.
+        seen_types: The resource types whose files the last sync found on the node.
     """
     return _ALL_TYPES.difference(seen_types or _predict_types(node, settings))
 
@@ -68,7 +79,7 @@ def _predict_types(node: Node, settings: Document) -> Iterator[str]:
     plugin_names = _list_other_plugins(settings)
     tables = [_CORE_TYPES]
     tables += [table for name, table in _OPTIONAL_TYPES.items() if get_value(settings, (name, "enabled")) is True]
-    # A plugin such as detach-keystone moves it to nodes of its own.
+    # A plugin such as detach-keystone moves Keystone to dedicated nodes.
     if not any("keystone" in name for name in plugin_names):
         tables.append({"controller": ("keystone_config",)})
     if settings.get("quantum") is not False:
@@ -90,10 +101,11 @@ def _list_other_plugins(settings: Document) -> list[str]:
 
 
 def is_service_missing(resource_type: str, missing_types: Collection[str]) -> bool:
-    """Return whether a node lacks the service of an entry in ``configuration``, given ``find_missing_types``.
+    """Return whether an entry in ``configuration`` belongs to a service that is not on the node.
 
-    An unlisted type such as ``swift_proxy_config`` belongs to the project that it is named after. Any other entry, such
-    as ``package`` or a plugin's own type, goes to every node.
+    ``missing_types`` is the result of ``find_missing_types``. A type that is not in ``OPTION_PATHS``, such as
+    ``swift_proxy_config``, is assigned to an OpenStack project by its prefix. All other entries, such as ``package`` or
+    a plugin's custom type, apply to every node.
     """
     resource_type = normalize_type(resource_type)
     if resource_type in OPTION_PATHS:

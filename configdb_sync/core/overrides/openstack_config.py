@@ -1,7 +1,9 @@
-"""Find the service options in a file that was written for ``fuel openstack-config`` (U38). No I/O.
+"""Extract the service options from a file that was written for ``fuel openstack-config`` (U38).
 
-Such a file has resources by type and title. The ``fuel`` client wants them under the key ``configuration``, while
-Nailgun's API, and so Fuel's test templates, take them without it.
+Such a file lists Puppet resources by type and title. The ``fuel`` client requires a top-level ``configuration`` key
+around the resources. Nailgun's API and Fuel's test templates omit that key, so both forms are accepted.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -16,14 +18,19 @@ from configdb_sync.core.overrides.service_options import PRESENT, is_file_option
 
 
 class OpenStackConfig(NamedTuple):
-    """The ``values`` to set by key, and the keys of the entries that are no options and are ``left_out``."""
+    """A parsed openstack-config file.
+
+    Attributes:
+        values: The values to set, by key.
+        left_out: The keys that were skipped because they are not service options.
+    """
 
     values: dict[KeyPath, Json]
     left_out: list[KeyPath]
 
 
 def is_openstack_config(document: Json) -> bool:
-    """Return whether a parsed file has this format, rather than that of an overrides file."""
+    """Return whether a parsed document is an openstack-config file rather than an overrides file."""
     if not isinstance(document, dict) or document.keys() & {"version", "overrides"}:
         return False
     return CONFIGURATION_KEY in document or any(isinstance(entry, dict) for entry in document.values())
@@ -44,7 +51,10 @@ def parse_openstack_config(document: dict[str, Json], spelling: Json) -> OpenSta
 
 
 def list_superseded_keys(key: KeyPath) -> list[KeyPath]:
-    """Return the keys that an entry makes obsolete: an option's value ends its removal, and the reverse."""
+    """Return the keys that become obsolete when ``key`` is set.
+
+    Setting an option's value cancels an earlier ``ensure: absent``, and vice versa.
+    """
     parameters = {"value": ["ensure"], "ensure": ["value", "secret"]}.get(key[-1], [])
     return [(*key[:-1], parameter) for parameter in parameters]
 

@@ -1,4 +1,8 @@
-"""Judge the values of service options by what the installed services say about them (U38). No I/O."""
+"""Validate service option values against the option definitions of the installed services (U38, U40).
+
+The caller collects the definitions and the current configuration files from the nodes. This module turns that
+information into warnings and error messages, and performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -25,35 +29,38 @@ from configdb_sync.core.overrides.service_options import (
     parse_option,
 )
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionLines, PlannedLines, Survey
+from configdb_sync.fuel.nodes.option_definitions import OptionQuery
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionLines, PlannedLines
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource
 
 _REFERENCE = re.compile(r"\$(?:\$|(?P<named>[_a-z][.\w]*)|\{(?P<braced>[_a-z][.\w]*)\})", re.ASCII | re.IGNORECASE)
-"""The syntax of oslo.config, for when no node can be asked."""
+"""Matches oslo.config's ``$name`` references. It is used when no node is available to check a value."""
 
 
-def list_questions(key: KeyPath, value: JsonOrAbsent) -> list[OptionQuestion]:
-    """Return the options of known files that an override sets, or removes with ``ensure: absent``."""
-    questions = []
+def list_option_queries(key: KeyPath, value: JsonOrAbsent) -> list[OptionQuery]:
+    """Return a query for each service option that an override sets, or removes with ``ensure: absent``.
+
+    Only options in known configuration files are included.
+    """
+    queries = []
     for path, leaf in iter_option_leaves(key, value):
         option = parse_option(path)
         if option is None or not is_known_option(option):
             continue
         if path[3:] == ("value",):
-            questions.append(OptionQuestion(*option, format_option_texts(leaf)))
+            queries.append(OptionQuery(*option, format_option_texts(leaf)))
         elif path[3:] == ("ensure",) and leaf == "absent":
-            questions.append(OptionQuestion(*option))
-    return questions
+            queries.append(OptionQuery(*option))
+    return queries
 
 
-def format_option(question: OptionQuestion) -> str:
+def format_option(query: OptionQuery) -> str:
     """Return a name such as ``nova.conf:DEFAULT/debug``."""
-    return str(ServiceOption(*question.name))
+    return str(ServiceOption(*query.name))
 
 
-def _build_key(question: OptionQuestion) -> KeyPath:
-    return (CONFIGURATION_KEY, *question.name, "value")
+def _build_key(query: OptionQuery) -> KeyPath:
+    return (CONFIGURATION_KEY, *query.name, "value")
 
 
 def _is_secret(key: KeyPath, facts: OptionFacts, masker: Masker) -> bool:
@@ -61,50 +68,58 @@ def _is_secret(key: KeyPath, facts: OptionFacts, masker: Masker) -> bool:
     return facts.description.is_secret or any(map(masker.is_secret, other_keys))
 
 
-def find_secret_options(survey: Survey, masker: Masker) -> set[KeyPath]:
-    """Return the keys of the options that are secret for their service, or under another of their names."""
+def find_secret_options(inspection: OptionInspection, masker: Masker) -> set[KeyPath]:
+    """Return the keys of the options that a service declares as secret, or that have a secret alias."""
     return {
-        _build_key(question)
-        for node_facts in survey.values()
-        for question, facts in node_facts.items()
-        if _is_secret(_build_key(question), facts, masker)
+        _build_key(query)
+        for node_facts in inspection.values()
+        for query, facts in node_facts.items()
+        if _is_secret(_build_key(query), facts, masker)
     }
 
 
 def mask_option_value(key: KeyPath, value: JsonOrAbsent, facts: OptionFacts, masker: Masker) -> JsonOrAbsent:
-    """Mask a value as usual, and also if the option is secret for its service or under another of its names."""
+    """Return an option value with its secrets masked.
+
+    In addition to the usual masking, the value is masked if the service declares the option as secret, or if an alias
+    of the option is secret.
+    """
     if _is_secret(key, facts, masker):
         masker = masker.with_secrets(keys=[key])
     return masker.mask(key, value)
 
 
-def describe_rejection(key: KeyPath, question: OptionQuestion, facts: OptionFacts, masker: Masker) -> str:
-    """Return the message for a value that the option's type rejects. ``key`` is that of the override."""
+def describe_rejection(key: KeyPath, query: OptionQuery, facts: OptionFacts, masker: Masker) -> str:
+    """Return the error message for a value that is invalid for the option's type. ``key`` is the override's key."""
     if masker.is_secret(key):
-        masker = masker.with_secrets(keys=[_build_key(question)])
-    value = mask_option_value(_build_key(question), ", ".join(question.texts), facts, masker)
+        masker = masker.with_secrets(keys=[_build_key(query)])
+    value = mask_option_value(_build_key(query), ", ".join(query.texts), facts, masker)
     return sanitize_line(
-        f"{OPTION_FILES[question.resource_type].project} cannot read {format_value(value)} as"
-        f" {format_option(question)}, whose type is {facts.description.type}"
+        f"{OPTION_FILES[query.resource_type].project} cannot read {format_value(value)} as"
+        f" {format_option(query)}, whose type is {facts.description.type}"
     )
 
 
-def find_name_problems(node_facts: Mapping[OptionQuestion, OptionFacts]) -> dict[str, str | None]:
-    """Return why a node's service would ignore each option that could be checked, or None if it would not."""
-    future_texts = {question.name: question.texts for question in node_facts}
+def find_name_problems(node_facts: Mapping[OptionQuery, OptionFacts]) -> dict[str, str | None]:
+    """Return a warning for each option name that is unknown to the service or superseded by a newer name.
+
+    The result maps option names to messages, or to None if the name is fine. Options that could not be checked are
+    omitted.
+    """
+    future_texts = {query.name: query.texts for query in node_facts}
     problems: dict[str, str | None] = {}
-    for question, facts in node_facts.items():
+    for query, facts in node_facts.items():
         if facts.problem is None:
-            problem = _find_name_problem(question, facts, future_texts) if question.texts else None
-            problems[format_option(question)] = problem and sanitize_line(problem)
+            problem = _find_name_problem(query, facts, future_texts) if query.texts else None
+            problems[format_option(query)] = problem and sanitize_line(problem)
     return problems
 
 
 def _find_name_problem(
-    question: OptionQuestion, facts: OptionFacts, future_texts: Mapping[tuple[str, str], Sequence[str]]
+    query: OptionQuery, facts: OptionFacts, future_texts: Mapping[tuple[str, str], Sequence[str]]
 ) -> str | None:
-    resource_type, description = question.resource_type, facts.description
-    project, name = OPTION_FILES[resource_type].project, format_option(question)
+    resource_type, description = query.resource_type, facts.description
+    project, name = OPTION_FILES[resource_type].project, format_option(query)
     if description.is_unknown:
         message = f"{project} does not list {name}, and may ignore it"
         if description.failed_entry_points:
@@ -113,7 +128,7 @@ def _find_name_problem(
             message += f"; did you mean {ServiceOption(resource_type, description.suggestion)}?"
         return message
     for title in description.titles:
-        if title == question.title or description.is_repeatable:
+        if title == query.title or description.is_repeatable:
             break
         if future_texts.get((resource_type, title), facts.lines.get(title)):
             return (
@@ -123,22 +138,27 @@ def _find_name_problem(
     return None
 
 
-def find_reference_warnings(question: OptionQuestion, facts: OptionFacts, masker: Masker) -> Iterator[OverrideWarning]:
-    """Yield a warning if a ``$`` in the value names no option. It does not quote the name, which may be secret."""
-    file, key = OPTION_FILES[question.resource_type], _build_key(question)
+def find_reference_warnings(query: OptionQuery, facts: OptionFacts, masker: Masker) -> Iterator[OverrideWarning]:
+    """Yield a warning if a ``$name`` reference in the value does not match any option.
+
+    The warning does not quote the name, because it may be part of a secret.
+    """
+    file, key = OPTION_FILES[query.resource_type], _build_key(query)
     if facts.problem is None or file.is_paste:
         is_suspect = facts.description.has_unknown_reference
     else:
-        is_suspect = any(_has_odd_reference(text, is_secret=masker.mask(key, text) != text) for text in question.texts)
+        is_suspect = any(
+            _has_suspicious_reference(text, is_secret=masker.mask(key, text) != text) for text in query.texts
+        )
     if is_suspect:
         message = (
-            f"a $ in the value of {format_option(question)} seems to name no option, so {file.project} would fail"
-            " when it uses the value; write $$ for a dollar sign"
+            f"a $ in the value of {format_option(query)} does not seem to refer to an option,"
+            f" so {file.project} would fail when it uses the value; write $$ for a dollar sign"
         )
         yield OverrideWarning(WarningKind.INTERPOLATED, key, message)
 
 
-def _has_odd_reference(text: str, *, is_secret: bool) -> bool:
+def _has_suspicious_reference(text: str, *, is_secret: bool) -> bool:
     """Guess whether a ``$`` is meant literally. A real reference, such as ``$my_ip``, is a word in lowercase."""
     text = text.replace("\\$", "$$")
     for match in _REFERENCE.finditer(text):
@@ -150,32 +170,38 @@ def _has_odd_reference(text: str, *, is_secret: bool) -> bool:
 
 
 def list_planned_lines(options: Mapping[ServiceOption, OptionTexts]) -> PlannedLines:
-    """Return what a node's files will have once these options are written."""
+    """Return the option values that are about to be written, indexed by file path and option name."""
     return {(OPTION_FILES[option.resource_type].path, option.title): texts for option, texts in options.items()}
 
 
 def find_unreached_readers(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> dict[Daemon, OptionLines]:
-    """Return the daemons that will read another value than ``texts``, each with the lines that win (U40)."""
-    winners = {reader: winner for reader in facts.readers if (winner := facts.find_winner(reader, planned))}
+    """Return the daemons that will not use the value ``texts``, each with the setting that takes precedence."""
+    winners = {reader: winner for reader in facts.readers if (winner := facts.find_shadowing_lines(reader, planned))}
     return {reader: winner for reader, winner in winners.items() if not is_same_option(winner.texts[-1:], texts)}
 
 
 def is_ignored(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> bool:
-    """Return whether daemons read an option's file, but none of them will have the value ``texts`` (U40)."""
+    """Return whether every daemon that reads the option's file will use a value other than ``texts``.
+
+    The result is false if no daemon reads the file.
+    """
     return bool(facts.readers) and len(find_unreached_readers(facts, texts, planned)) == len(facts.readers)
 
 
-def describe_unreached_readers(question: OptionQuestion, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
-    """Yield, for each place that wins over a question's value, who reads that place, and what to do about it."""
+def describe_unreached_readers(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
+    """Yield a warning for each setting that takes precedence over an option's new value.
+
+    Each warning lists the affected daemons and suggests a fix.
+    """
     names_by_place = defaultdict(list)
-    for reader, winner in find_unreached_readers(facts, question.texts, planned).items():
+    for reader, winner in find_unreached_readers(facts, query.texts, planned).items():
         names_by_place[winner.path, winner.title].append(reader.name)
     for (path, title), names in names_by_place.items():
         resource_type = next((name for name, file in OPTION_FILES.items() if file.path == path), None)
         advice = f"set {ServiceOption(resource_type, title)}" if resource_type else "remove that line"
         yield sanitize_line(
-            f"{format_option(question)} does not reach {format_names(sorted(names))}, because {title} in {path} wins;"
-            f" {advice}"
+            f"{format_option(query)} does not reach {format_names(sorted(names))}, because {title} in {path} takes"
+            f" precedence; {advice}"
         )
 
 
@@ -189,68 +215,78 @@ def describe_repeated_sections(source: OptionSource) -> str | None:
     )
 
 
-def find_file_warnings(question: OptionQuestion, facts: OptionFacts, planned: PlannedLines) -> list[OverrideWarning]:
-    """Return what the files of a node do to an option's value, or Fuel's tasks to them (U40)."""
+def find_file_warnings(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> list[OverrideWarning]:
+    """Return warnings about configuration file contents that may keep an option from taking effect.
+
+    The warnings cover duplicate sections, options in the wrong section, and other settings that take precedence.
+    """
     warnings = []
     if facts.file and (message := describe_repeated_sections(facts.file.own)):
-        warnings.append(OverrideWarning(WarningKind.OPTION_FILE, (CONFIGURATION_KEY, question.resource_type), message))
-    if question.texts and (wrong_section := find_wrong_section(facts, planned)):
-        warnings.append(OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(question), wrong_section.message))
-    # A newer name in the same file has a warning of its own, which needs no running daemon.
-    if facts.description.is_unknown or not _find_name_problem(question, facts, {}):
-        messages = describe_unreached_readers(question, facts, planned)
-        warnings += [OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(question), text) for text in messages]
+        warnings.append(OverrideWarning(WarningKind.OPTION_FILE, (CONFIGURATION_KEY, query.resource_type), message))
+    if query.texts and (wrong_section := find_wrong_section(facts, planned)):
+        warnings.append(OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(query), wrong_section.message))
+    # If the same file also sets the option under its newer name, a separate warning reports that, even if no daemon is
+    # running.
+    if facts.description.is_unknown or not _find_name_problem(query, facts, {}):
+        messages = describe_unreached_readers(query, facts, planned)
+        warnings += [OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(query), text) for text in messages]
     return warnings
 
 
 def collect_warnings(
-    survey: Survey, name_problems: Mapping[str, Mapping[str, str]], masker: Masker
+    inspection: OptionInspection, name_problems: Mapping[str, Mapping[str, str]], masker: Masker
 ) -> dict[OverrideWarning, list[str]]:
-    """Return the node IDs for each warning. ``name_problems`` is by node ID and ``format_option``."""
-    checked = {
-        question for node_facts in survey.values() for question, facts in node_facts.items() if not facts.problem
-    }
-    unchecked_files = _list_unchecked_files(survey, checked)
+    """Return all option warnings, each mapped to the IDs of the affected nodes.
+
+    ``name_problems`` is indexed by node ID and then by the option name from ``format_option``.
+    """
+    checked = {query for node_facts in inspection.values() for query, facts in node_facts.items() if not facts.problem}
+    unchecked_files = _list_unchecked_files(inspection, checked)
     node_ids: dict[OverrideWarning, list[str]] = defaultdict(list)
-    for node_id, node_facts in survey.items():
+    for node_id, node_facts in inspection.items():
         warnings = []
-        planned = list_planned_lines({ServiceOption(*question.name): question.texts for question in node_facts})
-        for question, facts in node_facts.items():
-            warnings += find_file_warnings(question, facts, planned)
-            if not question.texts:
+        planned = list_planned_lines({ServiceOption(*query.name): query.texts for query in node_facts})
+        for query, facts in node_facts.items():
+            warnings += find_file_warnings(query, facts, planned)
+            if not query.texts:
                 continue
-            if message := name_problems.get(node_id, {}).get(format_option(question)):
-                warnings.append(OverrideWarning(WarningKind.OPTION_NAME, _build_key(question), message))
-            # A node that is offline, or lacks the service, is no reason for doubt if another one has replied.
-            if facts.problem and question in checked:
+            if message := name_problems.get(node_id, {}).get(format_option(query)):
+                warnings.append(OverrideWarning(WarningKind.OPTION_NAME, _build_key(query), message))
+            # If another node has checked the option, do not warn about a node that is offline or lacks the service.
+            if facts.problem and query in checked:
                 continue
-            warnings += find_reference_warnings(question, facts, masker)
-            if facts.problem and not OPTION_FILES[question.resource_type].is_paste:
+            warnings += find_reference_warnings(query, facts, masker)
+            if facts.problem and not OPTION_FILES[query.resource_type].is_paste:
                 message = f"the options of {unchecked_files[facts.problem]} were not checked: {facts.problem}"
-                key = (CONFIGURATION_KEY, question.resource_type)
+                key = (CONFIGURATION_KEY, query.resource_type)
                 warnings.append(OverrideWarning(WarningKind.OPTION_UNCHECKED, key, message))
         for warning in dict.fromkeys(warnings):
             node_ids[warning].append(node_id)
     return dict(node_ids)
 
 
-def _list_unchecked_files(survey: Survey, checked: Collection[OptionQuestion]) -> dict[str, str]:
-    """Return the files that each problem has left unchecked, so that all of them share one message."""
+def _list_unchecked_files(inspection: OptionInspection, checked: Collection[OptionQuery]) -> dict[str, str]:
+    """Return the names of the files that could not be checked, grouped by cause so that they share a message."""
     names = defaultdict(set)
-    for node_facts in survey.values():
-        for question, facts in node_facts.items():
-            is_checkable = question.texts and not OPTION_FILES[question.resource_type].is_paste
-            if facts.problem and is_checkable and question not in checked:
-                names[facts.problem].add(FILE_NAMES[question.resource_type])
+    for node_facts in inspection.values():
+        for query, facts in node_facts.items():
+            is_checkable = query.texts and not OPTION_FILES[query.resource_type].is_paste
+            if facts.problem and is_checkable and query not in checked:
+                names[facts.problem].add(FILE_NAMES[query.resource_type])
     return {problem: format_names(sorted(file_names)) for problem, file_names in names.items()}
 
 
-def add_old_values(changes: Sequence[ValueChange], survey: Survey, masker: Masker) -> Iterator[ValueChange]:
-    """Yield the changes, with what the nodes have now as the old value of each option that Hiera lacks."""
+def add_old_values(
+    changes: Sequence[ValueChange], inspection: OptionInspection, masker: Masker
+) -> Iterator[ValueChange]:
+    """Yield the changes, filling in the old values of service options that are not set in Hiera.
+
+    The old value of such an option is its current value on the node.
+    """
     facts_by_name: dict[tuple[str, object], OptionFacts] = {
-        (node_id, question.name): facts
-        for node_id, node_facts in survey.items()
-        for question, facts in node_facts.items()
+        (node_id, query.name): facts
+        for node_id, node_facts in inspection.items()
+        for query, facts in node_facts.items()
     }
     for change in changes:
         if change.before is not ABSENT or not get_option_title(change.key):

@@ -1,7 +1,9 @@
-"""Find the overrides behind the digests that the tracker has for a key (U39). This module does no I/O.
+"""Reconstruct the overrides that a node has deployed from their recorded digest (U39).
 
-The tracker knows what each node runs, but only as digests. To get the rules back, the history is replayed in reverse,
-and each earlier state of the rules is rendered until one gives the digest.
+Deployment tracking stores only a digest of the overrides for each key. To recover the rules, this module replays the
+history in reverse and renders each earlier version of the rules until one produces that digest.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ _BEFORE_ANY_EXPIRY = datetime.min.replace(tzinfo=UTC)
 
 
 class OverrideVersion(NamedTuple):
-    """The overrides that a key has or once had on a node, and the node's rendering with them."""
+    """A current or past version of a key's overrides on a node, with the rendering that it produces."""
 
     key: KeyPath
     rendering: Rendering
@@ -43,7 +45,7 @@ class OverrideVersion(NamedTuple):
 
     @property
     def overrides(self) -> StableOverrides:
-        """The version in the form in which it is stored."""
+        """This version as a ``StableOverrides`` entry, which can be stored in the rules document."""
         rules = tuple(rule for rule in self.rendering.rules if rule.key == self.key)
         digests = (compute_digest(raw.value) for raw in self.rendering.data.visible_raw if raw.key == self.key)
         return StableOverrides(key=self.key, rules=rules, raw_digests=tuple(sorted(digests)))
@@ -51,7 +53,10 @@ class OverrideVersion(NamedTuple):
 
 @dataclass(frozen=True)
 class VersionFinder:
-    """Lists the versions of keys. ``iter_raw_versions`` yields the values of a raw override, the newest first."""
+    """Lists the current and past versions of a key's overrides.
+
+    ``iter_raw_versions`` is a function that yields the stored versions of a raw override, newest first.
+    """
 
     rule_set: RuleSet
     now: datetime
@@ -59,7 +64,7 @@ class VersionFinder:
     _states_by_key: dict[KeyPath, list[list[Rule]]] = field(default_factory=dict, init=False)
 
     def iter_versions(self, data: NodeData, key: KeyPath) -> Iterator[OverrideVersion]:
-        """Yield the versions of a key on a node, the newest first. The last one has no override."""
+        """Yield the versions of a key's overrides on a node, newest first. The last version has no overrides."""
         rule_states = list(dict.fromkeys(self._iter_rule_states(data, key)))
         for rules in rule_states:
             yield _render_version(data, key, rules)
@@ -70,18 +75,18 @@ class VersionFinder:
             yield _render_version(without_raw, key, rules)
 
     def _iter_rule_states(self, data: NodeData, key: KeyPath) -> Iterator[tuple[Rule, ...]]:
-        """Yield each set of rules around a key that may have been in force on a node."""
+        """Yield each combination of rules that overlap a key and may have been active on a node."""
         for state in self._replay_history(key):
             rules = [rule for rule in state if rule.scope.matches(data.node)]
             past_expiries = {rule.expires_at for rule in rules if rule.expires_at and rule.is_expired(self.now)}
             for time in (*sorted(past_expiries, reverse=True), _BEFORE_ANY_EXPIRY):
                 yield tuple(rule for rule in rules if not rule.is_expired(time))
-        # A rule that a node has kept may be older than the history.
+        # A rule that the node keeps during a blocked change may be older than the oldest history entry.
         entries = self.rule_set.get_stable(data.node).values()
         yield tuple(rule for entry in entries if is_overlapping(entry.key, key) for rule in entry.rules)
 
     def _replay_history(self, key: KeyPath) -> list[list[Rule]]:
-        """Return the rules on, above and below a key: first the present ones, and then those before each change."""
+        """Return snapshots of the rules that overlap a key: the current rules, then the rules before each change."""
         if key not in self._states_by_key:
             states = [[rule for rule in self.rule_set.rules if is_overlapping(rule.key, key)]]
             for change in reversed(self.rule_set.history):

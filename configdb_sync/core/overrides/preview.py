@@ -1,4 +1,4 @@
-"""Collect what a change of overrides would do to the nodes, for ``OverrideEditor.preview`` (U25). No I/O."""
+"""Collect the value changes and warnings for ``OverrideEditor.preview`` (U25). This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class ValueChanges:
     and 2, and 4 -> 8 on node 3.
 
     Attributes:
-        masker: It learns each node's secrets before it masks that node's values, and never forgets one.
+        masker: Masks the values. It accumulates the secrets of every node that has been added.
     """
 
     def __init__(self, masker: Masker) -> None:
@@ -65,11 +65,12 @@ class ValueChanges:
     def _get_or_create(
         self, source: str, key: KeyPath, old_value: JsonOrAbsent, new_value: JsonOrAbsent, hidden_by: str | None
     ) -> ValueChange:
-        # A key that held a copy of a secret is likely to get another secret, which the masker does not know yet.
+        # If the old value was a copy of a secret, the new value is probably a secret too, although the masker cannot
+        # recognize it yet.
         self.masker = self.masker.with_keys_of_copies(old_value, key)
         masked_old = self.masker.mask(key, old_value)
         masked_new = self.masker.mask(key, new_value)
-        # Digests stand for the values, because lists and mappings are not hashable, and Python takes 1 for true.
+        # Compare digests instead of values, because lists and dicts are not hashable, and because 1 == True in Python.
         identity = (source, key, compute_digest(masked_old), compute_digest(masked_new), hidden_by)
         if identity not in self._changes:
             masked_key = self.masker.mask_path(key)
@@ -78,9 +79,11 @@ class ValueChanges:
 
 
 def _find_unchanged_winner(key: KeyPath, source: str, before: Documents, rendering: Rendering) -> str | None:
-    """Return the data source above ``source`` that decides a key, if it keeps its value.
+    """Return the higher-priority data source that hides a change in ``source``, or None.
 
-    Lists and mappings may be merged with those below, and Fuel's task computes ``globals`` again from the files below.
+    A data source hides the change if it has an unchanged scalar value for the key. Lists and mappings do not hide it,
+    because Hiera may merge them with lower-priority values. Neither does ``globals``, because Fuel recomputes that file
+    from the lower-priority files.
     """
     hierarchy = rendering.data.hierarchy
     for name in hierarchy[: hierarchy.index(source)] if source in hierarchy else ():
@@ -95,22 +98,22 @@ def iter_node_warnings(
     before: Documents, ledger: Ledger, rendering: Rendering, reported_rules: set[Rule]
 ) -> Iterator[OverrideWarning]:
     """Yield the warnings about a node's new rendering, given its effective data and ledger before the change."""
-    # A change can block other rules, as when it removes the node rule that settled a conflict. The reported rules need
-    # no such warning, because their states are shown.
+    # A change can block other rules, for example by removing the node rule that resolved a conflict between roles. The
+    # reported rules do not need this warning, because their states are already shown.
     other_blocked_rules = [rule for rule in rendering.blocked if rule not in reported_rules]
     yield from find_state_warnings(rendering, other_blocked_rules)
     yield from find_blocked_change_warnings(rendering)
     yield from dict.fromkeys(find_service_warnings(rendering.data, reported_rules))
     yield from find_blocking_entry_warnings(rendering)
     yield from find_notify_warnings(rendering, reported_rules)
-    # Several rules can meet the same gap, and its warning must list the node only once.
+    # Several rules can produce the same warning, which must list the node only once.
     rules_on_node = [rule for rule in rendering.rules if rule in reported_rules]
     yield from dict.fromkeys(find_gap_warnings(rendering, rules_on_node))
     yield from find_globals_input_warnings(before, rendering.effective, ledger.copied)
 
 
 def find_covered_rules(rules: Iterable[Rule], rule_set: RuleSet, now: datetime) -> dict[Rule, Rule]:
-    """Return, for the temporary ones of ``rules``, the permanent rule that takes over when they expire."""
+    """Map each temporary rule in ``rules`` to the permanent rule, if any, that will apply when it expires."""
     permanent_rules = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
     covered_rules = {}
     for rule in rules:

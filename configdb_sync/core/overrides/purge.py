@@ -1,6 +1,6 @@
-"""Erase the rules of data sources that are purged with their tenant (T5).
+"""Erase the rules for a tenant's data sources when the tenant is purged (T5).
 
-This bypasses ``OverrideEditor.change``, whose history entry would keep the removed values for undo.
+This module bypasses ``OverrideEditor.change``, because that method would keep the removed values in the history.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ _ACTION = "purge"
 
 
 def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: datetime) -> int:
-    """Erase the rules that apply only to ``sources``, also from the history, and return their number.
+    """Erase the rules that apply only to ``sources``, including their history, and return how many were erased.
 
-    Call it before the data sources are deleted: their values determine where a rule applies. Raises ``ConfigDBError``,
-    after which it can be repeated.
+    Call this function before deleting the data sources, because their values determine where a rule applies. It is safe
+    to call again after a ``ConfigDBError``.
     """
     if BOOKKEEPING_DATA_SOURCE not in storage.definitions:
         return 0
@@ -40,7 +40,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
         if not purges_all_sources:
             raise
         current = NO_RULES
-    # The sensitive keys stay, because the nodes' files hold their values until the next sync.
+    # Keep the list of sensitive keys, because their values remain in the nodes' files until the next sync.
     new_rule_set = (
         replace(current, rules=(), history=(), attempts=(), stable=())
         if purges_all_sources
@@ -72,7 +72,7 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
         )
         if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
             history.append(stripped_change)
-    # The label of a tried value shows that value.
+    # Purge the rollout attempts too, because their labels contain the values.
     attempts = tuple(
         replace(attempt, values=values)
         for attempt in rule_set.attempts
@@ -85,10 +85,13 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
 
 
 def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
-    """Return the data sources of each rule. A rule that names none and reaches no node is omitted."""
+    """Return the data sources that each rule applies to.
+
+    A rule is omitted if it neither specifies a data source nor matches a node.
+    """
     sources_by_rule = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
     if rules_without_source := rules - sources_by_rule.keys():
-        # Rules exist only after a sync, which has recorded the real settings.
+        # The defaults are only placeholders. Rules can only exist after a sync, which stores the real settings.
         inventory = load_inventory(
             storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
         )

@@ -1,4 +1,7 @@
-"""Change raw documents: preview, write, record the change in the history, and render the rules again (U16, U17)."""
+"""Edit values and raw overrides in ConfigDB directly, rather than through rules (U16, U17).
+
+An edit is previewed, written and recorded in the history. The rules are then rendered again.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +38,12 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class RawEdit:
-    """A requested change of one document. ``kind`` is ``values`` or ``overrides``.
+    """A request to change one ConfigDB document.
 
     Attributes:
-        update: Returns the new document, given the current one without its rendered blocks. It is called repeatedly.
+        kind: ``values`` or ``overrides``.
+        update: A function that takes the current document, without its rendered blocks, and returns the new document.
+            It is called more than once.
         keys: Top-level keys whose state is reported even if they do not change.
     """
 
@@ -50,12 +55,13 @@ class RawEdit:
 
 @dataclass(frozen=True)
 class RawResult(ChangeResult):
-    """The outcome of changing raw documents. ``statuses`` has the raw overrides and the rules that they block.
+    """The outcome of changing values or raw overrides.
 
-    ``change`` is also None in an environment that has no ``bookkeeping`` data source to hold the history.
+    ``statuses`` contains the raw overrides and the rules that they block. ``change`` is None if nothing changed, or if
+    the environment has no ``bookkeeping`` data source in which to store the history.
 
     Attributes:
-        documents: Each document before and after, without its rendered blocks. The values are not masked.
+        documents: Each document before and after the change, without its rendered blocks. The values are not masked.
         notes: Messages for the user about the change.
     """
 
@@ -140,17 +146,18 @@ class RawDocuments:
 
 
 class RawEditor(RawDocuments):
-    """Changes the raw documents of one environment, or previews that if ``editor`` makes a dry run."""
+    """Changes the values and raw overrides of one environment. In a dry run, it only previews the changes."""
 
     def __init__(self, editor: OverrideEditor) -> None:
         super().__init__(editor)
         self.editor = editor
 
     def write(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
-        """Change documents, at most one edit each, and the rules in ``request``, in one history entry.
+        """Apply document edits and the rule changes in ``request``, and record them as one history entry.
 
-        Everything is checked first: after ``SettingsError`` or ``DamagedRulesError`` nothing has changed. If a write
-        fails, the documents already written are recorded, the rules stay as they are, and the error is raised.
+        ``edits`` may contain at most one edit per document. All changes are validated first, so nothing has been
+        written if ``SettingsError`` or ``DamagedRulesError`` is raised. If a write fails, the edits that were already
+        written are recorded in the history, the rules are left unchanged, and the error is raised.
         """
         editor = self.editor
         validation.check_reason(request.reason)
@@ -178,9 +185,9 @@ class RawEditor(RawDocuments):
     def record_and_render(
         self, written_edits: Sequence[DocumentEdit], request: ChangeRequest, keys: Collection[str]
     ) -> ChangeResult:
-        """Add stored edits to the history, and render the top-level ``keys`` for the nodes that the edits concern.
+        """Record written edits in the history, and render the top-level ``keys`` for the affected nodes.
 
-        The result has the history entry, and the errors of the nodes that could not be rendered.
+        The result contains the history entry, and the errors for any nodes that could not be rendered.
         """
         result = self._change_rules_and_log_edits(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in written_edits)
@@ -188,7 +195,7 @@ class RawEditor(RawDocuments):
         return replace(result, errors=(*result.errors, *errors))
 
     def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
-        """Store one edit, and remove the blocks that it writes from the node's ledger, so that they count as raw."""
+        """Store one edit, and remove the written blocks from the node's ledger of rendered blocks."""
         storage, address = self.editor.storage, edit.address
         attempted_edits = []
 
@@ -199,7 +206,8 @@ class RawEditor(RawDocuments):
 
         changes.update_document(storage.client, address, update, kind=edit.kind, reason=reason)
         _LOG.debug("applied a raw edit to the %s of %s at %s", edit.kind, address.data_source, address.level_text)
-        # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
+        # A raw block may be identical to the rendered block that it replaces. Update the ledger so that the new block
+        # is not mistaken for a rendered block.
         final_edit = attempted_edits[-1]
         ledger, keys = self._read_ledger(address, edit.kind), final_edit.after
         if ledger.without_blocks(address.data_source, keys) != ledger:
@@ -211,7 +219,10 @@ class RawEditor(RawDocuments):
     def _change_rules_and_log_edits(
         self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, preview_only: bool = False
     ) -> ChangeResult:
-        """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
+        """Apply ``request``, and include the edited blocks in its history entry.
+
+        Nothing is recorded if the environment has no ``bookkeeping`` data source.
+        """
         if BOOKKEEPING_DATA_SOURCE not in self._definitions:
             return ChangeResult(None, (), (), {}, self.editor.base_masker)
         blocks = [
@@ -252,14 +263,16 @@ class RawEditor(RawDocuments):
         nodes = self.find_nodes(edit.address.levels for edit in edits)
         added_rules: set[Rule] = set()
         if change:
-            # The request may change rules too, as an undo does. They can concern other keys and nodes than the edits.
+            # The request may also change rules, for example during an undo. Those rules can affect additional keys and
+            # nodes.
             rule_set = rule_set.apply(change)
             added_rules = set(change.added)
             changed_rules = added_rules.union(change.removed)
             keys |= {rule.key[0] for rule in changed_rules}
             nodes = self._add_nodes_in_scope(nodes, changed_rules)
 
-        # A node is missing before or after the edit if the edit restores or removes the facts that identify it.
+        # An edit can restore or remove the values that identify a node, so a node may exist only before or only after
+        # the edit.
         old_data_by_levels = {data.node.levels: data for data in editor.read_nodes(nodes, keys)}
         old_and_new_data = (
             (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_view.read_nodes(nodes, keys)
@@ -288,7 +301,7 @@ class RawEditor(RawDocuments):
         )
 
     def _add_nodes_in_scope(self, nodes: Iterable[Node], rules: Iterable[Rule]) -> list[Node]:
-        """Return ``nodes`` and those that the rules apply to, in the inventory's order."""
+        """Return ``nodes`` plus the nodes that ``rules`` apply to, in inventory order."""
         all_nodes = self.view.inventory.nodes
         selected_nodes = set(nodes)
         for scope in {rule.scope for rule in rules}:
@@ -297,7 +310,7 @@ class RawEditor(RawDocuments):
 
 
 def _iter_raw_overrides(edits: Sequence[RawEdit], document_edits: Sequence[DocumentEdit]) -> Iterator[RawOverride]:
-    """Yield the raw overrides that the edits name or change, except those that they remove."""
+    """Yield the raw overrides that the edits specify or change, excluding removed overrides."""
     for edit, document in zip(edits, document_edits, strict=True):
         if edit.kind != OVERRIDES:
             continue
@@ -307,28 +320,29 @@ def _iter_raw_overrides(edits: Sequence[RawEdit], document_edits: Sequence[Docum
 
 
 def _is_reported(status: OverrideStatus, added_rules: Collection[Rule]) -> bool:
-    """Return whether a raw change reports an override: those that it writes, and the rules that are blocked."""
+    """Return whether to include an override in the result. Raw overrides, new rules and blocked rules are included."""
     if isinstance(status.override, RawOverride) or status.override in added_rules:
         return True
     return any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
 
 
 def build_history_only_request(action: str, reason: str | None) -> ChangeRequest:
-    """Return the request for a history entry that changes no rule."""
+    """Return a request that adds a history entry without changing any rules."""
     return ChangeRequest(action, lambda current: current.rules, reason)
 
 
 def check_not_bookkeeping(data_source: str | None) -> None:
-    """Raise ``SettingsError`` for the data source that holds the rules, ledgers and sync records."""
+    """Raise ``SettingsError`` if ``data_source`` is ``bookkeeping``, which is reserved for internal data."""
     if data_source == BOOKKEEPING_DATA_SOURCE:
         raise SettingsError(
             f"the data source {BOOKKEEPING_DATA_SOURCE!r} is reserved for override rules and sync records",
-            hint="see the rules with `configdb-sync override list`, their changes with `configdb-sync history list`",
+            hint="see the rules with `configdb-sync override list`, and their changes with"
+            " `configdb-sync history list`",
         )
 
 
 def list_block_changes(edit: DocumentEdit) -> list[BlockChange]:
-    """Return the history's entries for the top-level keys that an edit changes."""
+    """Return a ``BlockChange`` for each top-level key that an edit changes, for recording in the history."""
     source, levels = edit.address.data_source, edit.address.levels
     return [
         BlockChange(source, levels, edit.kind, key, compute_digest(before), compute_digest(after))
@@ -345,7 +359,7 @@ def _compute_document_edit(edit: RawEdit, document: dict[str, Json]) -> Document
 
 
 def _collect_top_level_keys(edits: Iterable[RawEdit], document_edits: Iterable[DocumentEdit]) -> set[str]:
-    """Return the top-level keys that the edits name or change."""
+    """Return the top-level keys that the edits specify or change."""
     return {key for edit in edits for key in edit.keys} | {
         leaf[0] for document_edit in document_edits for leaf in document_edit.changed_keys
     }

@@ -1,6 +1,6 @@
-"""Set and remove keys of raw documents, rejecting likely mistakes (U16, U25).
+"""Set and remove keys in values and raw overrides, rejecting likely mistakes (U16, U25).
 
-The functions take resolved levels, and raise the same errors as ``RawEditor.write``.
+The functions expect levels from ``RawDocuments.resolve_levels``, and raise the same errors as ``RawEditor.write``.
 """
 
 from __future__ import annotations
@@ -36,7 +36,10 @@ _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
 
 @dataclass(frozen=True)
 class Assignment:
-    """A key and its new value, as ``unwrap_value`` returns it. Only a value with a ``spelling`` is converted."""
+    """A key and its new value, as returned by ``unwrap_value``.
+
+    ``spelling`` is the value as the user typed it. The value's type is only converted if ``spelling`` is set.
+    """
 
     key: KeyPath
     value: Json = field(repr=False)
@@ -54,8 +57,8 @@ def replace_documents(
 ) -> RawResult:
     """Replace the values, or all raw overrides, of a data source.
 
-    A block that equals the rendered one keeps following its rule, so that reading a document and writing it back does
-    not turn rules into raw overrides.
+    A block that is identical to the currently rendered block is not stored as a raw override. Reading a document and
+    writing it back therefore does not turn rules into raw overrides.
     """
     check_not_bookkeeping(data_source)
     if not isinstance(content, dict):
@@ -74,7 +77,8 @@ def replace_documents(
     result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason))
     skipped_keys = [key for key in content if any(key not in document.after for document in result.documents)]
     notes = [
-        f"{format_key([key])} equals the value that a rule rendered, so it keeps following that rule."
+        f"{format_key([key])} was not stored as a raw override, because a rule already sets the same value. That rule"
+        " still controls the key."
         for key in skipped_keys
     ]
     return replace(result, notes=(*result.notes, *notes))
@@ -91,9 +95,13 @@ def set_keys(
     change_type: bool = False,
     reason: str | None = None,
 ) -> RawResult:
-    """Set keys in values or raw overrides. The default data source is the one that Puppet reads each key from.
+    """Set keys in values or raw overrides.
 
-    Raises ``UnknownKeyError`` unless ``new_key``, and ``TypeMismatchError`` unless ``change_type``.
+    If ``data_source`` is None, each key is set in the data source from which Puppet reads it.
+
+    Raises:
+        UnknownKeyError: A key does not exist, and ``new_key`` is false.
+        TypeMismatchError: A value has the wrong type, and ``change_type`` is false.
     """
     check_not_bookkeeping(data_source)
     keys = [assignment.key for assignment in assignments]
@@ -109,8 +117,9 @@ def set_keys(
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
         if kind == OVERRIDES and len(key) > 1:
             notes.append(
-                f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen at the values"
-                " that it has without rules. `configdb-sync override set KEY=VALUE --node NODE` changes only the key."
+                f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen at its"
+                " current values, excluding changes made by rules. To change only the nested key, use"
+                " `configdb-sync override set KEY=VALUE --node NODE`."
             )
         for levels in level_paths:
             address = documents.locate(levels, source)
@@ -145,10 +154,13 @@ def _find_values_to_replace(
     *,
     new_key: bool,
 ) -> list[Json]:
-    """Return a key's values on the nodes of a level. Raises ``UnknownKeyError`` if all lack it, unless ``new_key``."""
+    """Return a key's current values on the nodes at or below a level.
+
+    Raises ``UnknownKeyError`` if no node has the key and ``new_key`` is false.
+    """
     nodes_below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
     values = list(_iter_replaced_values(nodes_below, source, key))
-    # A level without nodes has nothing to check the spelling against, so it takes any key.
+    # If the level has no nodes, the key cannot be checked for typos, so any key is accepted.
     if nodes_below and not values and not new_key:
         raise UnknownKeyError(
             f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
@@ -164,7 +176,7 @@ def delete_value(
     *,
     reason: str | None = None,
 ) -> RawResult:
-    """Delete a key from a level's values, or all of them for None. Raises ``NoSuchKeyError``."""
+    """Delete a key from a level's values, or delete all values if ``key`` is None. Raises ``NoSuchKeyError``."""
     edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.remove_key(document, key))
     return documents.write([edit], build_history_only_request("config del", reason))
 
@@ -177,9 +189,11 @@ def remove_overrides(
     *,
     reason: str | None = None,
 ) -> RawResult:
-    """Remove raw overrides from the levels that have them. The empty key path selects an entire data source.
+    """Remove raw overrides from the given levels. An empty key path selects the entire data source.
 
-    Raises ``NotOverriddenError`` for a key that none has, and ``SettingsError`` if the data source is ambiguous.
+    Raises:
+        NotOverriddenError: A key has no raw override at any of the levels.
+        SettingsError: The data source is ambiguous.
     """
     check_not_bookkeeping(data_source)
     _check_keys_do_not_overlap(keys)
@@ -203,7 +217,10 @@ def remove_overrides(
 def _find_overriding_documents(
     documents: RawDocuments, stored_blocks: Mapping[DocumentAddress, tuple[Document, Document]], key: KeyPath
 ) -> list[DocumentAddress]:
-    """Return the documents that have a raw override of ``key``. ``stored_blocks`` has their raw and rendered blocks."""
+    """Return the addresses of the documents that contain a raw override of ``key``.
+
+    ``stored_blocks`` maps each candidate address to the document's raw blocks and rendered blocks.
+    """
     addresses, errors = [], []
     for address, (raw_blocks, _) in stored_blocks.items():
         try:
@@ -242,14 +259,17 @@ def _without_override(
 
 
 def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: KeyPath) -> Document:
-    """Return the data that supplies the rest of a nested key's block. It includes nothing that a rule rendered."""
+    """Return the document from which to copy the rest of the block when a nested key is set.
+
+    The document excludes values that were rendered from rules.
+    """
     if len(key) == 1:
         return {}
     if address.innermost:
         for data in documents.view.read_nodes(documents.find_nodes([address.levels]), key[:1]):
             if key[0] in data.base.get(address.data_source, {}):
                 return data.base[address.data_source]
-            # A partial mapping must not hide the complete one of another data source.
+            # Start from another data source's block, so that a partial mapping does not hide the complete mapping.
             blocks = get_blocks(data.compute_effective(data.inherited), key[0])
             blocks.pop(address.data_source, None)
             block = find_base_block(data, blocks, address.data_source, key[0])
@@ -259,7 +279,7 @@ def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: 
 
 
 def _check_nothing_is_dropped(node_data: Iterable[NodeData], address: DocumentAddress, key: KeyPath) -> None:
-    """Raise ``SettingsError`` if a block that has only ``key`` would replace the blocks of the nodes below a level."""
+    """Raise ``SettingsError`` if overriding a nested ``key`` would remove the rest of its block from any node."""
     for data in node_data:
         is_below = data.node.levels[: len(address.levels)] == address.levels
         if is_below and key[0] in data.values.get(address.data_source, {}):
@@ -290,12 +310,12 @@ def _find_values_by_source(data: NodeData, key: KeyPath) -> dict[str, Json]:
 
 
 def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPath) -> Iterator[Json]:
-    """Yield, for each node that has one, the value that setting ``key`` in ``source`` would replace or hide."""
+    """Yield each node's existing value, if any, that would be replaced or hidden by setting ``key`` in ``source``."""
     for data in node_data:
         values = _find_values_by_source(data, key)
         if source in values:
             yield values[source]
-        elif values and source.startswith("override/"):  # These exist to cover the keys of other data sources.
+        elif values and source.startswith("override/"):  # These files are meant to hide keys in other files.
             yield next(iter(values.values()))
 
 
@@ -320,7 +340,7 @@ def _find_common_source(documents: RawDocuments, node_data: Sequence[NodeData], 
 
 
 def _format_suggestions(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
-    """Return the start of a hint that names another data source with the key, or similar keys."""
+    """Return a hint prefix that suggests another data source that has the key, or else similar keys."""
     if source := next((source for data in node_data for source in _find_values_by_source(data, key)), None):
         return f"the data source {source!r} has the key; "
     samples = documents.view.read_nodes({data.node.roles: data.node for data in node_data}.values())
@@ -342,10 +362,10 @@ def _convert_assignment(assignment: Assignment, replaced_values: Sequence[Json])
 def select_raw_blocks(
     submitted_document: Document, effective_data: Document, masked_document: Document, *, rendered: Document
 ) -> dict[str, Json]:
-    """Return the raw overrides in a request body, which may be an edited copy of ``masked_document``.
+    """Extract the raw overrides from a request body, which may be an edited copy of ``masked_document``.
 
-    An unedited block gets its secrets back from ``effective_data``. Blocks that equal what the rules wrote
-    (``rendered``) are left out. Raises ``SettingsError`` if an edited block still contains a mask.
+    If a block was not edited, its masked secrets are restored from ``effective_data``. Blocks that are identical to the
+    ``rendered`` blocks are omitted. Raises ``SettingsError`` if an edited block still contains a mask placeholder.
     """
     raw_blocks = {}
     for key, submitted_block in submitted_document.items():

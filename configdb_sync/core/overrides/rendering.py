@@ -1,8 +1,12 @@
-"""Render rules into a node's override documents (U32). This module does no I/O.
+"""Render rules into a node's override documents (U32, U38).
 
-ConfigDB replaces whole top-level keys, called blocks here. A rendered block is the node's current block with the rules
-applied, so everything that no rule names keeps following Fuel. A raw override above the node's level is rendered too,
-because ConfigDB would prefer the node's own value to it.
+ConfigDB can only replace entire top-level keys, which are called *blocks*. A rendered block is a copy of the node's
+current block with the rules applied, so keys without a rule keep their current values from Fuel.
+
+Raw overrides above the node's level are also copied to the node's level, because ConfigDB would otherwise prefer the
+node's values.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -28,7 +32,7 @@ from configdb_sync.core.overrides.blocking import (
     describe_cause,
     find_blocked_changes,
     find_covering_block,
-    is_left_out,
+    is_for_missing_service,
 )
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
@@ -39,7 +43,7 @@ from configdb_sync.core.overrides.service_options import PRESENT, strip_ensure_p
 from configdb_sync.errors import ConcurrentChangeError
 
 NEW_KEY_SOURCE = "override/node"
-"""The data source for service options, and for a top-level key that the node does not have."""
+"""The data source that receives service options and new top-level keys."""
 
 Blocks: TypeAlias = dict[str, Json]
 """The values of one top-level key, by data source."""
@@ -50,13 +54,14 @@ class Rendering:
     """The result of rendering one node.
 
     Attributes:
-        rules: The rules in force on the node in the order of application, followed by the stopped ones.
+        rules: The node's active rules in the order in which they are applied, followed by the rules in ``stopped``.
         overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
         blocked: The rules that could not be applied, each with the reason.
-        implied: The data source and key of each ``ensure: present`` that was added to an option, with the rule that
-            gives the option its value.
-        blocked_changes: What rollouts keep from the node, because they have not succeeded (U39).
-        stopped: The overrides that are not applied for that reason. A stopped rule is also in ``blocked``.
+        implied: The ``ensure: present`` parameters that were added to options automatically. It maps each parameter's
+            data source and key to the rule that sets the option's value.
+        blocked_changes: The changes that are blocked on the node because their rollout has not succeeded (U39).
+        stopped: The overrides that are not applied because of ``blocked_changes``. These rules also appear in
+            ``blocked``.
     """
 
     data: NodeData
@@ -69,7 +74,7 @@ class Rendering:
 
     @property
     def unstoppable(self) -> list[RawAddress]:
-        """The raw overrides that have a failed value, but that ConfigDB gives the node in any case."""
+        """The raw overrides that contain a failed value but cannot be blocked, because ConfigDB always applies them."""
         blocked_raw = self.blocked_changes.raw.items()
         return [address for address, attempt in blocked_raw if attempt.needs_retry and address not in self.stopped]
 
@@ -80,7 +85,7 @@ class Rendering:
 
     @cached_property
     def stored(self) -> Documents:
-        """The effective data that ConfigDB gives until this rendering is stored."""
+        """The effective data that is currently in ConfigDB, before this rendering is stored."""
         return self.data.compute_effective(self.data.rendered)
 
     @cached_property
@@ -90,30 +95,34 @@ class Rendering:
 
     @cached_property
     def digests(self) -> Mapping[KeyPath, str]:
-        """The digest of what overrides each key. It does not depend on which files exist, or on Fuel's values.
+        """A digest of the overrides for each key (U34).
 
-        So it stays the same throughout a deployment, although Fuel adds and rewrites files then (U34).
+        The digest does not depend on Fuel's values or on which files exist. It therefore remains the same while Fuel
+        adds and rewrites files during a deployment.
         """
         return {key: compute_digest(sorted({part for _, part in parts})) for key, parts in self._parts.items()}
 
     @cached_property
     def targets(self) -> Mapping[KeyPath, Sequence[str]]:
-        """The data sources in which each key is overridden. A shadowed override changes its file too."""
+        """The data sources in which each key is overridden, including those where the override is shadowed."""
         return {key: sorted({source for source, _ in parts}) for key, parts in self._parts.items()}
 
     @cached_property
     def _parts(self) -> Mapping[KeyPath, set[tuple[str, str]]]:
-        """The data sources in which each key is overridden, each with a text that identifies the override."""
+        """For each overridden key, the pairs of a data source and a string that identifies the override there."""
         parts: dict[KeyPath, set[tuple[str, str]]] = defaultdict(set)
         for override in self.data.visible_raw:
             is_inherited = override.address.levels != self.data.node.levels
-            if override.address not in self.stopped and not (is_inherited and is_left_out(self.data, override)):
+            if override.address not in self.stopped and not (
+                is_inherited and is_for_missing_service(self.data, override)
+            ):
                 source = override.address.data_source
                 parts[override.key].add((source, f"{source}:{compute_digest(override.value)}"))
         for rule in self.rules:
             for source in () if rule in self.stopped else find_target_sources(self.data, rule):
                 value = self._get_declared_value(source, rule.key)
-                # Of the blocked rules, only one that a conflict has left in place is in the files.
+                # A blocked rule is normally not in the files. The exception is a rule that was already applied when a
+                # conflict arose.
                 is_rendered = rule.key[0] in self.overrides.get(source, {})
                 if rule not in self.blocked or (
                     is_rendered and not is_json_equal(value, get_value(self.data.base, (source, *rule.key)))
@@ -122,12 +131,15 @@ class Rendering:
         return parts
 
     def find_first_source(self, key: KeyPath) -> str | None:
-        """Return the data source whose effective value of a key wins a merging lookup, if any has the key."""
+        """Return the highest-priority data source whose effective data contains ``key``, or None."""
         sources = (source for source in self.data.hierarchy if source in self.effective)
         return next((source for source in sources if get_value(self.effective[source], key) is not ABSENT), None)
 
     def _get_declared_value(self, source: str, key: KeyPath) -> JsonOrAbsent:
-        """Return a key's effective value without what is implied inside it, which depends on the files that exist."""
+        """Return a key's effective value without the ``ensure: present`` parameters that were added automatically.
+
+        Those parameters depend on which files exist, so they must not affect the digest.
+        """
         value = get_value(self.effective, (source, *key))
         for implied_source, path in self.implied if isinstance(value, dict) else ():
             if implied_source == source and is_prefix(key, path):
@@ -135,12 +147,12 @@ class Rendering:
         return value
 
     def list_overridden_keys(self, source: str) -> list[KeyPath]:
-        """Return the keys of a data source on which an override is in force, even if it changes nothing."""
+        """Return the keys that have an active override in a data source, even if the override changes nothing."""
         implied_keys = [key for implied_source, key in self.implied if implied_source == source]
         return [key for key, sources in self.targets.items() if source in sources] + implied_keys
 
     def assume_stored(self, ledger: Ledger) -> Rendering:
-        """Return the rendering as it is once its blocks and this ledger have been stored."""
+        """Return a copy of the rendering that behaves as if its blocks and ``ledger`` were already stored."""
         return replace(self, data=replace(self.data, rendered=self.overrides, ledger=ledger))
 
     def is_changed(self, source: str) -> bool:
@@ -148,9 +160,9 @@ class Rendering:
         return not is_json_equal(self.data.rendered.get(source, {}), self.overrides.get(source, {}))
 
     def update_document(self, source: str, document: Document) -> dict[str, Json]:
-        """Return the node's override document with the new blocks instead of the old ones. Raw overrides stay.
+        """Return the node's override document with the rendered blocks updated and the raw overrides unchanged.
 
-        Raises ``ConflictError`` if someone else has changed one of these blocks since the node's data was read.
+        Raises ``ConflictError`` if someone else has changed a rendered block since the node's data was read.
         """
         old_blocks, new_blocks = self.data.rendered.get(source, {}), self.overrides.get(source, {})
         for key in {**old_blocks, **new_blocks}:
@@ -170,20 +182,22 @@ class Rendering:
 
 
 def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
-    """Apply the rules that are in force at ``now`` to a node's own values and inherited overrides.
+    """Apply the rules that are active at ``now`` to a node's base values and inherited overrides.
 
-    Rules on different top-level keys never affect each other. Those on the same one are applied from the widest scope
-    to the narrowest, so the most specific rule wins. A rule that cannot be applied, or whose rollout has not succeeded,
-    is reported as blocked; it raises no error. For example::
+    A rule that cannot be applied, or whose rollout has not succeeded, is reported as blocked instead of raising an
+    error.
 
-        astute has          nova: {state_path: /var/lib/nova, db_password: x}
-        for all nodes       nova.state_path = /srv
-        for this node       nova.state_path = /ssd
-        block for astute    nova: {state_path: /ssd, db_password: x}
+    Rules on different top-level keys never affect each other. Rules on the same top-level key are applied from the
+    widest scope to the narrowest, so the most specific rule wins. For example::
+
+        value in astute       nova: {state_path: /var/lib/nova, db_password: x}
+        rule for all nodes    nova.state_path = /srv
+        rule for this node    nova.state_path = /ssd
+        rendered block        nova: {state_path: /ssd, db_password: x}
     """
     blocked_changes = find_blocked_changes(data, rule_set, now)
-    wanted = NodeOverrides.from_rules(data, _select_relevant(data, rule_set.rules), now)
-    rules, stopped = _keep_stable_overrides(data, wanted, blocked_changes)
+    desired = NodeOverrides.from_rules(data, _select_relevant(data, rule_set.rules), now)
+    rules, stopped = _keep_stable_overrides(data, desired, blocked_changes)
     stopped_rules = {rule: describe_cause(attempt) for rule, attempt in stopped.items() if isinstance(rule, Rule)}
 
     stopped_raw = [override for override in data.raw if override.address in stopped]
@@ -203,35 +217,42 @@ def _select_relevant(data: NodeData, rules: Iterable[Rule]) -> list[Rule]:
 
 
 def _keep_stable_overrides(
-    data: NodeData, wanted: NodeOverrides, changes: BlockedChanges
+    data: NodeData, desired: NodeOverrides, changes: BlockedChanges
 ) -> tuple[Sequence[Rule], dict[Rule | RawAddress, Attempt]]:
-    """Return the rules to apply, with the stable ones in place of blocked ones, and ``Rendering.stopped``."""
+    """Replace the rules that a rollout blocks with the node's stable (previous) rules.
+
+    Returns:
+        The rules to apply, and the value for ``Rendering.stopped``.
+    """
     if not changes.keys:
-        return wanted.rules, {}
-    rules = [rule for rule in wanted.rules if rule.key not in changes.keys]
+        return desired.rules, {}
+    rules = [rule for rule in desired.rules if rule.key not in changes.keys]
     rules += _select_relevant(data, changes.stable_rules)
     stopped: dict[Rule | RawAddress, Attempt] = {}
-    for rule in wanted.rules:
+    for rule in desired.rules:
         if rule not in rules:
             stopped[rule] = changes.keys[rule.key]
         elif rule.key[:1] in changes.keys and creates_partial_mapping(data, rule, rules):
-            # This leaf would be all that is left of a blocked mapping.
+            # The rule for the whole mapping is blocked, so this rule would create an incomplete mapping.
             stopped[rule] = changes.keys[rule.key[:1]]
-    for raw in wanted.raw:
+    for raw in desired.raw:
         if raw.address in changes.raw and find_covering_block(data, raw) is not ABSENT:
             stopped[raw.address] = changes.raw[raw.address]
     return sorted((rule for rule in rules if rule not in stopped), key=lambda rule: rule.precedence), stopped
 
 
 def _omit_missing_services(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> dict[tuple[str, str], Json]:
-    """Take the services that a node lacks out of the overrides of all of ``configuration``. Fuel's own entries stay."""
+    """Remove the overrides for services that are not on the node from the ``configuration`` blocks.
+
+    Entries that Fuel wrote are kept.
+    """
     new_blocks = dict(blocks)
     for (source, key), block in blocks.items():
         if key == CONFIGURATION_KEY and isinstance(block, dict):
             for name in block:
                 if is_service_missing(name, data.missing_types):
-                    own_entry = get_value(data.values, (source, key, name))
-                    new_blocks[source, key] = replace_value(new_blocks[source, key], (name,), own_entry)
+                    base_entry = get_value(data.values, (source, key, name))
+                    new_blocks[source, key] = replace_value(new_blocks[source, key], (name,), base_entry)
     return new_blocks
 
 
@@ -261,20 +282,23 @@ def _build_blocks(
 
 
 def _suspend_conflicting_rules(data: NodeData, rules: Sequence[Rule]) -> tuple[list[Rule], dict[Rule, str]]:
-    """Return the rules to apply, and the reason for each rule that is in a conflict. A rule can be in both."""
+    """Return the rules to apply, and a dict that explains each conflicting rule.
+
+    A conflicting rule is still applied if its value was already rendered before the conflict.
+    """
     suspended_rules = set()
     reasons = {}
     for first, second in find_conflicts(rules):
         for rule, other_rule in ((first, second), (second, first)):
             reasons[rule] = f"a conflict with {other_rule}"
-            # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
+            # A conflict must not change the key, so keep applying the rule whose value the node already has.
             if not _is_already_rendered(data, rule, second.key):
                 suspended_rules.add(rule)
     return [rule for rule in rules if rule not in suspended_rules], reasons
 
 
 def _omit_needless_blocks(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> Documents:
-    """Return the blocks as documents, without those that equal what ConfigDB gives the node anyway."""
+    """Group the blocks into documents, omitting blocks that would not change the node's effective data."""
     unrendered = data.compute_effective({})
     documents: dict[str, dict[str, Json]] = defaultdict(dict)
     for (source, key), block in blocks.items():
@@ -284,10 +308,11 @@ def _omit_needless_blocks(data: NodeData, blocks: Mapping[tuple[str, str], Json]
 
 
 def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) -> dict[tuple[str, KeyPath], Rule]:
-    """Return where the options that get a value from ``rules`` need ``ensure: present`` (U38).
+    """Return the data sources and keys where ``ensure: present`` must be added to options that ``rules`` set.
 
-    Without it, an ``ensure: absent`` in another file or in a manifest would keep the value out of the service's file.
-    A rule's own ``ensure`` stays, unless the value's rule outranks it. ``blocks`` have the rules applied.
+    Without this parameter, an ``ensure: absent`` in another file or in a manifest would prevent the option from being
+    written. An ``ensure`` that is set explicitly by a rule is kept, unless the rule that sets the value has a higher
+    rank. The rules must already have been applied to ``blocks``.
     """
     implied = {}
     rules_by_parameter = _find_parameter_rules(blocks, rules)
@@ -300,7 +325,8 @@ def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) ->
             continue
         candidates = blocks if rule.data_source is None else [rule.data_source]
         sources = [source for source in candidates if get_block_value(blocks[source], path) is not ABSENT]
-        # Files that lose the merge are left out. In Fuel's files, ours could not be told from one that Fuel adds.
+        # Skip lower-priority files. In a file that Fuel writes, the added parameter would be indistinguishable from one
+        # that Fuel adds.
         first_matches = [source for source in data.hierarchy if source in sources][:1]
         for source in {*first_matches, *filter(data.is_read_conditionally, sources), NEW_KEY_SOURCE} & {*sources}:
             if get_block_value(blocks[source], ensure_key) != PRESENT:
@@ -309,7 +335,7 @@ def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) ->
 
 
 def _find_parameter_rules(blocks: Blocks, rules: Iterable[Rule]) -> dict[KeyPath, Rule]:
-    """Return the last rule that sets each parameter of a service option, unless it is gone from ``blocks``."""
+    """Map each service option parameter that is still in ``blocks`` to the last rule that sets it."""
     return {
         path: rule
         for rule in rules
@@ -383,30 +409,37 @@ def _find_first_matches(data: NodeData, blocks: Blocks, key: KeyPath) -> list[st
     """Return the data sources at which a first-match lookup of the top-level key may stop, perhaps with duplicates."""
     option_sources = []
     if key[0] == CONFIGURATION_KEY and NEW_KEY_SOURCE in data.hierarchy:
-        # Fuel rewrites its own files with service options, and runs their readers before a sync can restore ours.
+        # Fuel rewrites its service option files, and runs the tasks that read them before a sync can restore the
+        # overrides. Options therefore also go into a separate file.
         option_sources.append(NEW_KEY_SOURCE)
     matches = [source for source in data.hierarchy if source in blocks or source in option_sources]
-    # A class's or module's file may be the first match for that caller, and so may that of an unresolved level.
+    # A file for a specific class or module may be the first match for that caller. A file at a hierarchy level that
+    # could not be resolved may also be the first match.
     return [*matches[:1], *option_sources, *filter(data.is_read_conditionally, blocks)]
 
 
 def _find_sources_for_globals(data: NodeData, blocks: Blocks, key: KeyPath) -> list[str]:
-    """Return the base file that must get an input of the task ``globals``, which sees no others from Fuel 9.2 on."""
+    """Return the base file to override so that Fuel's ``globals`` task sees a key, as a list of at most one item.
+
+    In Fuel 9.2 and later, the task reads only the base files, such as ``astute.yaml``.
+    """
     if key[0] in DERIVED_KEYS and blocks.keys().isdisjoint(BASE_SOURCES):
-        # The task must not get a mere part of a block that only other files have, or that is its own default.
+        # Do not give the task a partial block if the complete block comes from another file or from the task's default.
         is_whole_block = len(key) == 1 or not (blocks or key[0] in INPUTS_WITH_DEFAULTS)
         if is_whole_block:
             return [source for source in data.hierarchy if source in BASE_SOURCES][-1:]
     if key in OPTIONAL_INPUTS:
-        # Fuel leaves this leaf out of the base files, so it goes into the block that the task finds first.
+        # Fuel does not write this key to the base files, so add it to the first block that the task finds.
         return [source for source in data.hierarchy if source in BASE_SOURCES and source in blocks][:1]
     return []
 
 
 def find_base_block(data: NodeData, blocks: Blocks, source: str, key: str) -> JsonOrAbsent:
-    """Return the block in ``source``, or else the one that a new block there would hide from a first-match lookup.
+    """Return the block to start from when the top-level ``key`` is overridden in ``source``.
 
-    ``blocks`` are those of the top-level ``key``. Service options are always merged, so their blocks hide nothing.
+    This is normally the existing block in ``source``. If there is none, the next block in the hierarchy is used,
+    because the new block will hide it from first-match lookups. Service options are always merged, so they do not use
+    this fallback. ``blocks`` contains the values of ``key`` by data source.
     """
     return blocks.get(find_base_source(data, blocks, source, key), ABSENT)
 
@@ -420,9 +453,10 @@ def find_base_source(data: NodeData, blocks: Blocks, source: str, key: str) -> s
 
 
 def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -> bool:
-    """Return whether a rule on a leaf creates its top-level mapping, given the ``rules`` that are in force with it.
+    """Return whether a rule on a nested key would create a top-level mapping that does not exist otherwise.
 
-    A lookup by first match then finds that fragment instead of using the manifest's default for the whole mapping.
+    A first-match lookup then returns the incomplete mapping instead of the manifest's default. ``rules`` contains the
+    node's active rules.
     """
     top_key = rule.key[0]
     if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY or get_blocks(data.base, top_key):
@@ -431,9 +465,10 @@ def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -
 
 
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
-    """Yield the pairs of role rules that disagree, the rule with the shorter key first.
+    """Yield the pairs of conflicting role rules. In each pair, the rule with the shorter key comes first.
 
-    ``rules`` are those in force on one node, in order. A node rule that covers the key settles the disagreement.
+    ``rules`` must be one node's active rules, sorted by precedence. A node rule that covers the key resolves the
+    conflict.
     """
     node_keys = [rule.key for rule in rules if rule.scope.kind == "node"]
     role_rules = [rule for rule in rules if rule.scope.kind == "role"]
@@ -462,7 +497,7 @@ def _compute_value_from_rules(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbse
 
 
 def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
-    """Return whether the node's stored blocks already give ``key`` the value that the rule asks for."""
+    """Return whether the node's stored blocks already contain the rule's value for ``key``."""
     value = strip_ensure_present(key, get_value(rule.target, key[len(rule.key) :]))
     blocks = get_blocks(data.base, key[0]) | get_blocks(data.rendered, key[0])
     sources = _choose_sources(data, blocks, rule)

@@ -19,7 +19,7 @@ from configdb_sync.errors import SettingsError
 
 @dataclass(frozen=True)
 class Replacement(NoTruthValue):
-    """The outcome of moving a node's rules. ``raw_overrides`` are those that stay with the old node."""
+    """The outcome of moving a node's rules. ``raw_overrides`` lists the raw overrides, which are not moved."""
 
     _truth_hint = "`result.change` or `result.errors`"
 
@@ -28,10 +28,10 @@ class Replacement(NoTruthValue):
 
     @property
     def warnings(self) -> list[str]:
-        """Messages about the steps that are left to the user."""
+        """Messages about the steps that the user must perform manually."""
         moved_rules = self.result.change.removed if self.result.change else ()
         warnings = [
-            f"the file {name} still names the old node; update it before applying it again"
+            f"the file {name} still refers to the old node; update it before applying it again"
             for name in sorted({rule.manager for rule in moved_rules if rule.manager})
         ]
         return [*warnings, _format_raw_overrides_warning(self.raw_overrides)] if self.raw_overrides else warnings
@@ -42,7 +42,7 @@ def replace_node(
 ) -> Replacement:
     """Move the rules of one node to another; see ``EnvironmentNodes.replace``."""
     if old_id == new_id:
-        raise SettingsError(f"node {old_id} cannot replace itself", hint="name two different nodes")
+        raise SettingsError(f"node {old_id} cannot replace itself", hint="specify two different nodes")
     if not new_node and all(node.id != new_id for node in editor.inventory.nodes):
         raise UnknownNodeError(f"there is no node {new_id}", hint="pass `new_node` if it will be added later")
     raw_overrides = _list_raw_overrides(editor, old_id)

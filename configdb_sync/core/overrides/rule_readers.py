@@ -1,4 +1,7 @@
-"""The tasks that may read the keys of rules, and warnings about rules that no task may see (U33). No I/O."""
+"""Find the Fuel tasks that may read a rule's key, and warn if no task reads it (U33).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,10 @@ _TASK_AFTER_9_0 = "create_resources"
 
 
 def list_reading_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> tuple[str, ...]:
-    """Return the tasks of a node that may read a key, or a key that ``globals`` derives from it.
+    """Return the tasks on a node that may read a key, directly or through a derived key in ``globals``.
 
-    ``globals`` configures nothing. It comes first, and only if another task follows.
+    The ``globals`` task is listed first. It does not configure any service, so the result is empty if ``globals`` is
+    the only reader.
     """
     tasks = find_affected_tasks(reader_map, key, roles)
     return () if tasks <= {GLOBALS_TASK} else tuple(sorted(tasks, key=lambda task: (task != GLOBALS_TASK, task)))
@@ -30,16 +34,16 @@ def list_reading_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[st
 def find_reader_warnings(
     rule: Rule, tasks_by_node_id: Mapping[str, tuple[str, ...]], reader_map: ReaderMap | None
 ) -> Iterator[OverrideWarning]:
-    """Yield warnings if no node's tasks may read a rule's key, or if the release may expect another name for it."""
+    """Yield warnings if no task reads a rule's key, or if the key may have a different name in this Fuel release."""
     if reader_map is not None and not any(tasks_by_node_id.values()):
         message = _describe_missing_reader(rule.key, reader_map)
         yield OverrideWarning(WarningKind.NO_READER, rule.key, message, rule.scope, rule.data_source)
     names = {name for path, _ in iter_option_leaves(rule.key, rule.target) for name in path[1:2]}
     for resource_type, old_name in FUEL_9_0_NAMES.items():
-        doubtful_names = names & {resource_type, old_name}
-        if doubtful_names and reader_map is not None:
-            doubtful_names.discard(resource_type if _TASK_AFTER_9_0 in reader_map.list_tasks(None) else old_name)
-        if doubtful_names:
+        suspect_names = names & {resource_type, old_name}
+        if suspect_names and reader_map is not None:
+            suspect_names.discard(resource_type if _TASK_AFTER_9_0 in reader_map.list_tasks(None) else old_name)
+        if suspect_names:
             old_key, new_key = (format_key((rule.key[0], name, *rule.key[2:])) for name in (old_name, resource_type))
             message = f"write {old_key} for Fuel 9.0, and {new_key} from 9.2 on"
             yield OverrideWarning(WarningKind.OPTION_NAME, rule.key, message, rule.scope, rule.data_source)
@@ -48,7 +52,10 @@ def find_reader_warnings(
 def find_fragment_readers(
     data: NodeData, rule: Rule, rules: Iterable[Rule], reader_map: ReaderMap | None
 ) -> list[str] | None:
-    """Return the tasks that may take the one leaf of a rule for the whole mapping, or None if that is unknown."""
+    """Return the tasks that may use an incomplete mapping that a rule creates, or None if they are unknown.
+
+    See ``creates_partial_mapping``.
+    """
     if not creates_partial_mapping(data, rule, rules):
         return []
     if reader_map is None:
@@ -58,16 +65,19 @@ def find_fragment_readers(
 
 
 def describe_fragment(key: KeyPath, tasks: Collection[str] | None) -> str:
-    """Return the harm that a mapping with only this leaf does, given ``find_fragment_readers``."""
+    """Return a message that explains the risk of an incomplete mapping. ``tasks`` is from ``find_fragment_readers``."""
     readers = f"the task{'s' if len(tasks) > 1 else ''} {format_names(tasks)}" if tasks else "a task"
     return (
-        f"{format_key(key)} creates {format_key(key[:1])}, and {readers} may use that instead of its whole default"
-        " mapping, and lose the other entries"
+        f"{format_key(key)} creates {format_key(key[:1])}, and {readers} may use this partial mapping instead of the"
+        " complete default, so the other default entries would be lost"
     )
 
 
 def find_fragment_warnings(rendering: Rendering, reader_map: ReaderMap | None) -> Iterator[OverrideWarning]:
-    """Yield a warning for each such rule on a node. It may be old, or have lost the rule for its whole mapping."""
+    """Yield a warning for each rule that creates an incomplete mapping on a node.
+
+    Such a rule may predate the validation, or the rule that set the whole mapping may have been removed.
+    """
     for rule in rendering.rules:
         if (tasks := find_fragment_readers(rendering.data, rule, rendering.rules, reader_map)) != []:
             message = f"{describe_fragment(rule.key, tasks)}; if so, set the whole mapping"
@@ -75,15 +85,15 @@ def find_fragment_warnings(rendering: Rendering, reader_map: ReaderMap | None) -
 
 
 def _describe_missing_reader(key: KeyPath, reader_map: ReaderMap) -> str:
-    """Return the warning for a key without readers on some nodes, with what the user may have meant instead."""
+    """Return the warning for a key that no task reads on the selected nodes, with possible explanations."""
     parts = [f"no reader found for {format_key(key)}, so the override may have no effect"]
     inputs = [name for name, patterns in DERIVED_KEYS.items() if any(fnmatchcase(key[0], item) for item in patterns)]
     if other_tasks := [task for task in list_reading_tasks(reader_map, key, None) if task != GLOBALS_TASK]:
         parts.append(f"tasks of other roles may read it: {format_names(other_tasks)}")
     elif reader_map.find_readers(key, None):
-        parts.append("globals may read it, but no task is known to use the result")
+        parts.append("Fuel's globals task may read it, but no task is known to use the result")
     elif inputs:
-        parts.append(f"globals computes it from {' and '.join(inputs)}")
+        parts.append(f"Fuel's globals task computes it from {' and '.join(inputs)}")
     if reader_map.unscanned:
-        parts.append("`lookup --explain` names the parts of the manifests that could not be scanned")
+        parts.append("`lookup --explain` lists the parts of the manifests that could not be scanned")
     return "; ".join(parts)

@@ -1,4 +1,7 @@
-"""Override rules, and the versioned document that holds the rules of an environment (U27, U32)."""
+"""Override rules, and the versioned document that stores an environment's rules (U27, U32, R8).
+
+The document also contains the change history and the rollout attempts (see the ``attempts`` module).
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ ScopeKind: TypeAlias = Literal["all", "role", "node"]
 _Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
 
 _FIELD_NAMES_KEY = "rule_fields"
-"""The key of the rules document that lists the fields that its rules were stored with."""
+"""The key under which the rules document lists the field names of its rules, so that damage can be detected."""
 
 
 @dataclass(eq=False)
@@ -62,7 +65,7 @@ class Scope:
 ALL_NODES = Scope("all")
 
 MAX_HISTORY = 30
-"""How many changes the history keeps. All masters and users share the history, so no setting may shorten it."""
+"""The number of changes in the history. It is not configurable, because all masters and users share the history."""
 
 RuleID: TypeAlias = tuple[Scope, KeyPath, bool]
 """A rule's scope, its key and whether it is temporary. An environment has at most one rule per ID."""
@@ -70,7 +73,7 @@ RuleID: TypeAlias = tuple[Scope, KeyPath, bool]
 
 @dataclass(frozen=True)
 class Provenance:
-    """Who set a rule, when, why and for how long. It holds no value, so plans and reports may keep it."""
+    """Who set a rule, when, why and for how long. It excludes the value, so it is safe in plans and reports."""
 
     scope: Scope
     author: str
@@ -86,18 +89,19 @@ class Provenance:
 
 @dataclass(frozen=True, eq=False, kw_only=True)
 class Rule:
-    """A request to give one key a value on the nodes of a scope.
+    """A request to set one key to a value on the nodes in a scope.
 
-    Two rules are equal if they differ at most in ``author`` and ``created_at``.
+    Equality ignores ``author`` and ``created_at``.
 
-    This is the only declaration of a rule's fields. Storage, equality, the history and the overrides file follow it,
-    and ``tests/core/overrides/test_rule_fields.py`` names any output that lacks one. A new field needs a default, which
-    the rules that were stored without it get. A ``description`` goes to the JSON Schema of the overrides file.
+    The storage format, equality, the history and the overrides file are all derived from the fields of this class.
+    ``tests/core/overrides/test_rule_fields.py`` reports any output that is missing a field. A new field must have a
+    default, which is used for previously stored rules. A field's ``description`` appears in the JSON Schema of the
+    overrides file.
 
     Attributes:
         value: Any JSON value. None if ``remove`` is true.
         remove: Remove the key instead of setting it.
-        expires_at: The time from which the rule is no longer in force, or None for a permanent rule.
+        expires_at: The time at which the rule expires, or None for a permanent rule.
         manager: The name of the overrides file that declares the rule.
         sensitive: Mask the value wherever it is shown.
     """
@@ -107,7 +111,8 @@ class Rule:
     value: Json = field(repr=False)
     remove: bool = False
     data_source: Annotated[
-        str | None, msgspec.Meta(description="Change only this data source, not all that Puppet reads the key from.")
+        str | None,
+        msgspec.Meta(description="Change only this data source, instead of every source that provides the key."),
     ] = None
     reason: Annotated[str | None, msgspec.Meta(description="Why the rule exists.")] = None
     author: str
@@ -117,8 +122,8 @@ class Rule:
     sensitive: bool = False
 
     def __post_init__(self) -> None:
-        # msgspec does not assign the default of a field that is not stored, and would then omit it from the digest and
-        # from the next write.
+        # If a field is missing from the stored rule, msgspec does not set its default on the instance. Set it here, or
+        # the field would be omitted from the digest and from the next write.
         vars(self).update({member.name: getattr(self, member.name) for member in fields(self)})
 
     def __eq__(self, other: object) -> bool:
@@ -152,7 +157,11 @@ class Rule:
 
     @cached_property
     def review_digest(self) -> str:
-        """The digest of the value and the reason. Changing either acknowledges Fuel's changes to the ``lists``."""
+        """The digest of the rule's value and reason.
+
+        If Fuel changes a list that the rule overrides, the user acknowledges the warning by editing the value or the
+        reason, which changes this digest.
+        """
         return hash_value([self.value, self.reason])
 
     @property
@@ -185,7 +194,10 @@ class Rule:
         return replace(self, value=masker.mask(self.key, self.value))
 
     def outranks(self, other: Rule) -> bool:
-        """Return whether the rule has a narrower scope than ``other`` or, failing that, is the only temporary one."""
+        """Return whether this rule has a higher rank than ``other``.
+
+        A narrower scope ranks higher. Within the same kind of scope, a temporary rule outranks a permanent rule.
+        """
         own_rank, other_rank = ((rule.precedence[0], rule.expires_at is not None) for rule in (self, other))
         return own_rank > other_rank
 
@@ -194,9 +206,10 @@ class Rule:
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
     def takes_over(self, other: Rule) -> bool:
-        """Return whether the rule is ``other`` under another manager, which is no change of the rule (U28).
+        """Return whether this rule is the same as ``other``, except that it has a different ``manager`` (U28).
 
-        It may differ in ``sensitive`` too, because a file refers to each value that its export has masked.
+        Such a *takeover* is not treated as a change to the rule. The ``sensitive`` flag is ignored, because an exported
+        file replaces secrets with references, and referenced values are always marked as sensitive.
         """
         return (
             self.manager != other.manager and replace(self, manager=other.manager, sensitive=other.sensitive) == other
@@ -204,17 +217,19 @@ class Rule:
 
 
 def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
-    """Return the rules that are in force on a node, in the order in which they are applied."""
+    """Return the rules that are active on a node, in the order in which they are applied."""
     active_rules = [rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now)]
     return sorted(active_rules, key=lambda rule: rule.precedence)
 
 
 @dataclass(frozen=True)
 class BlockChange:
-    """A change of one top-level key of a raw document. ``kind`` is ``values`` or ``overrides``.
+    """A direct change to one top-level key in a ConfigDB document.
 
-    ``before`` and ``after`` are digests from ``compute_digest``, by which the blocks are found in the document's
-    versions. A rendered block counts as absent.
+    Attributes:
+        kind: ``values`` or ``overrides``.
+        before, after: The digests of the old and new block, from ``compute_digest``. They are used to find the blocks
+            in the document's stored versions. A rendered block is recorded as absent.
     """
 
     data_source: str
@@ -235,14 +250,15 @@ class BlockChange:
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """One history entry: what one command did to the rules (U17). A replaced rule is in both lists.
+    """A history entry, which records how one command changed the rules (U17).
 
-    So is a rule that was only taken over. Whatever reports or reverses changes uses ``without_takeovers``.
+    A modified rule appears in both ``removed`` and ``added``, even if only its manager changed. Code that reports or
+    undoes changes should call ``without_takeovers`` to exclude changes of the manager.
 
     Attributes:
         revision: The revision of the rules that the change created.
         action: The operation, such as ``set`` or ``apply``.
-        blocks: What the command did to raw documents.
+        blocks: The command's changes to values and raw overrides.
     """
 
     revision: int
@@ -256,12 +272,12 @@ class Change:
 
     @cached_property
     def takeovers(self) -> Mapping[Rule, Rule]:
-        """The rules that only got another manager: the new version of each, by its old version."""
+        """The rules for which only the managing overrides file changed, as a mapping from old rule to new rule."""
         added_by_id = {rule.id: rule for rule in self.added}
         return {old: new for old in self.removed if (new := added_by_id.get(old.id)) and new.takes_over(old)}
 
     def without_takeovers(self) -> Change:
-        """Return the entry with only the rules that it has set, changed or unset."""
+        """Return a copy of the history entry without the rules for which only the manager changed."""
         kept_ids = {rule.id for rule in self.takeovers}
         return replace(
             self,
@@ -270,55 +286,65 @@ class Change:
         )
 
 
-class TriedLeaf(NamedTuple):
-    """One leaf of a value that a rollout has tried, identified by its digest."""
+class AttemptedLeaf(NamedTuple):
+    """The key path and digest of one leaf (a scalar or list) in a value that a rollout attempted to deploy."""
 
     key: KeyPath
     digest: str
 
     @classmethod
-    def build(cls, key: KeyPath, value: JsonOrAbsent) -> TriedLeaf:
-        """Identify a value. An option counts by its text in the service's file, so ``4`` and ``"4"`` are the same."""
+    def build(cls, key: KeyPath, value: JsonOrAbsent) -> AttemptedLeaf:
+        """Create an instance from a key and its value.
+
+        Service options are compared as they appear in the configuration file, so ``4`` and ``"4"`` are equal.
+        """
         if get_option_title(key) and value is not ABSENT:
             value = list(format_option_texts(value))
         return cls(key, compute_digest(value))
 
     @classmethod
-    def from_override(cls, key: KeyPath, override: Rule | RawOverride) -> TriedLeaf:
-        """Identify the value that an override gives to a key, which must be its own key or lie below it."""
+    def from_override(cls, key: KeyPath, override: Rule | RawOverride) -> AttemptedLeaf:
+        """Create an instance for the value that an override sets at ``key``.
+
+        ``key`` must be the override's key or be nested inside it.
+        """
         return cls.build(key, get_value(override.target, key[len(override.key) :]))
 
     def is_set_by(self, override: Rule | RawOverride) -> bool:
-        """Return whether an override gives the leaf this value, either directly or as part of a mapping."""
+        """Return whether an override sets this key to this value, either directly or as part of a mapping."""
         return is_prefix(override.key, self.key) and self == self.from_override(self.key, override)
 
 
 @dataclass(frozen=True)
-class TriedValue:
-    """One part of a rollout's change: a new value of a key, or the removal of its override (U39).
+class AttemptedValue:
+    """One part of a rollout's change: a new value for a key, or the removal of an override (U39).
 
-    It names a value rather than a rule, so it is recognized whichever scope, file or command brings it back.
+    It identifies a value rather than a rule. The value is therefore recognized if it is set again with a different
+    scope, file or command.
 
     Attributes:
-        key: The key of the override.
+        key: The override's key.
         label: The change for display, with secrets masked, such as ``workers = 999``.
-        leaves: The leaves that the value changes. A mapping counts as the same value only if it has all of them.
-        removed_scope: For a removal, which has no leaves, the scope of the removed rule.
+        leaves: The innermost keys and values that change. A mapping matches only if it contains all of them.
+        removed_scope: The scope of the removed rule if this is a removal, or else None. A removal has no leaves.
     """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
     label: str = field(compare=False)
-    leaves: tuple[TriedLeaf, ...]
+    leaves: tuple[AttemptedLeaf, ...]
     removed_scope: Scope | None
 
     def is_partly_set_by(self, override: Rule | RawOverride) -> bool:
-        """Return whether an override has at least one of the leaves."""
+        """Return whether an override sets at least one of this value's ``leaves``."""
         return any(leaf.is_set_by(override) for leaf in self.leaves)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Failure:
-    """Where, why and when a change failed. ``has_failed_command`` means that it was the operator's own check."""
+    """Where, why and when a change failed.
+
+    ``has_failed_command`` is true if the failure was reported by the operator's custom check command.
+    """
 
     node_ids: tuple[str, ...]
     reason: str
@@ -333,7 +359,10 @@ class Failure:
 
 @dataclass(frozen=True, kw_only=True)
 class FailedValue(Failure):
-    """One value of a failed change, for plans, reports and findings. ``key`` and ``label`` are as in ``TriedValue``."""
+    """One value of a failed change, as shown in plans, reports and findings.
+
+    ``key`` and ``label`` have the same meaning as in ``AttemptedValue``.
+    """
 
     key: KeyPath
     label: str
@@ -341,17 +370,19 @@ class FailedValue(Failure):
 
 @dataclass(frozen=True, kw_only=True)
 class Attempt:
-    """A change that a rollout has begun to deploy, and that has not succeeded (U39). ``attempts`` has its life cycle.
+    """A change that a rollout has started to deploy, but has not deployed successfully (U39).
+
+    The ``attempts`` module describes the life cycle.
 
     Attributes:
-        values: The parts of the change, which are blocked and released together.
-        rollout_id: The rollout that recorded it. It is empty if the change was recorded only after it had failed.
-        started_ids: The nodes of the started batches. They get the change although they have not passed yet.
+        values: The parts of the change, which are blocked and unblocked together.
+        rollout_id: The rollout that recorded the attempt. Empty if the change was recorded only after it had failed.
+        started_ids: The nodes whose batch has started. They receive the change before they have passed their checks.
         failure: None unless a task or a check has failed.
-        is_corrected: The overrides no longer ask for one of the values.
+        is_corrected: Whether at least one of the values is no longer set by the overrides.
     """
 
-    values: tuple[TriedValue, ...]
+    values: tuple[AttemptedValue, ...]
     rollout_id: str = ""
     started_ids: tuple[str, ...] = ()
     failure: Failure | None = None
@@ -359,7 +390,7 @@ class Attempt:
 
     @property
     def needs_retry(self) -> bool:
-        """Whether only ``deploy --retry`` tries it again, because it has failed and is unchanged."""
+        """Whether deploying the change requires ``deploy --retry``, because it failed and has not been corrected."""
         return self.failure is not None and not self.is_corrected
 
     @cached_property
@@ -370,12 +401,13 @@ class Attempt:
 
 @dataclass(frozen=True, kw_only=True)
 class StableOverrides:
-    """The overrides of one key that some nodes run, and keep while a change of that key is blocked (U39).
+    """The overrides of one key that a group of nodes keeps while a change to that key is blocked (U39).
 
     Attributes:
-        node_ids: The nodes. If it is empty, the entry is for all others, including those that are added later.
-        rules: They stay in force even after they expire, because an expiry is a change too.
-        raw_digests: The digests of the values of the raw overrides.
+        node_ids: The nodes in the group. An empty tuple marks the default entry, which applies to all other nodes,
+            including nodes that are added later.
+        rules: The rules to keep. They remain active even after they expire, because an expiry is also a change.
+        raw_digests: The digests of the raw override values.
     """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
@@ -384,23 +416,24 @@ class StableOverrides:
     raw_digests: tuple[str, ...] = ()
 
     def select(self, node: Node) -> StableOverrides:
-        """Return the entry without node IDs, and with only the rules whose scope includes a node."""
+        """Return a copy of the entry that has no node IDs and contains only the rules that apply to ``node``."""
         return replace(self, node_ids=(), rules=tuple(rule for rule in self.rules if rule.scope.matches(node)))
 
 
 @dataclass(frozen=True)
 class RuleSet:
-    """The rules of an environment with their history, which are written together in one request.
+    """An environment's rules and their history, which are written together in one request.
+
+    A rollout updates ``attempts`` and ``stable`` for each batch. These updates do not change the rules, so they do not
+    create a history entry or a new revision.
 
     Attributes:
         revision: The number of changes so far. 0 means that there is no rules document.
-        history: The most recent changes, the oldest first.
-        sensitive_keys: Every key that has had a sensitive rule. Files and old versions may still hold its value.
-        attempts: The changes that are blocked, or would be if they were set again. The newest is last.
-        stable: What the nodes run for the keys of the ``attempts``.
-
-    A rollout updates the last two for each batch. That is no change of the rules, so it has neither a history entry nor
-    a new revision.
+        history: The most recent changes, oldest first.
+        sensitive_keys: Every key that has ever had a sensitive rule. Files and old versions may still contain the
+            value.
+        attempts: The changes that are blocked, or would be blocked if they were set again, oldest first.
+        stable: The overrides that the nodes keep for the keys in ``attempts``.
     """
 
     revision: int
@@ -424,14 +457,14 @@ class RuleSet:
         return entries
 
     def get_stable(self, node: Node) -> dict[KeyPath, StableOverrides]:
-        """Return a node's stable overrides by key. A key that is missing has none."""
+        """Return the overrides that a node keeps while changes are blocked, by key. A missing key has no overrides."""
         entries = {**self._stable_by_node.get(None, {}), **self._stable_by_node.get(node.id, {})}
         return {key: entry.select(node) for key, entry in entries.items()}
 
     def list_possible_rules(self, now: datetime, node: Node | None = None) -> list[Rule]:
-        """Return the rules that may be applied at ``now``, on one node or on any.
+        """Return the rules that may apply at ``now`` to ``node``, or to any node if ``node`` is None.
 
-        They include the stable rules, which a node keeps although they are no longer set if their removal is blocked.
+        The list includes ``stable_rules``, because a node keeps a removed rule for as long as the removal is blocked.
         """
         if node is None:
             return [*(rule for rule in self.rules if not rule.is_expired(now)), *self.stable_rules]
@@ -444,7 +477,7 @@ class RuleSet:
 
     @property
     def former_rules(self) -> list[Rule]:
-        """The rules that were removed or replaced, as far as they are still known. The newest is first."""
+        """The removed or replaced rules that are still recorded in the document, newest first."""
         removed_rules = [rule for change in reversed(self.history) for rule in change.removed]
         current_rules = set(self.rules) if self.stable else ()
         return [*removed_rules, *(rule for rule in self.stable_rules if rule not in current_rules)]
@@ -465,13 +498,13 @@ class RuleSet:
                 f"the rules document in ConfigDB is damaged: {describe_validation_error(error)}"
             ) from None
         if not _has_complete_rules(document):
-            raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule has lost or gained a field")
+            raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule has missing or extra fields")
         return _convert_failures(rule_set, old_failures) if old_failures else rule_set
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
         field_names = [member.name for member in fields(Rule)]
-        return formats.RULES.stamp({**loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names})
+        return formats.RULES.add_version({**loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names})
 
     def apply(self, change: Change) -> RuleSet:
         """Return the rule set after a change, with at most ``MAX_HISTORY`` history entries."""
@@ -491,26 +524,30 @@ NO_RULES = RuleSet(0, (), (), ())
 
 @dataclass(frozen=True, kw_only=True)
 class _Version2Failure(FailedValue):
-    """A failed value as 0.1.2 stored it. The ``allowed_ids`` run it, and the other nodes get the ``fallbacks``."""
+    """A failed value in the storage format of release 0.1.2.
+
+    The nodes in ``allowed_ids`` use the value. All other nodes use the rules in ``fallbacks``.
+    """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
-    leaves: tuple[TriedLeaf, ...]
+    leaves: tuple[AttemptedLeaf, ...]
     allowed_ids: tuple[str, ...] = ()
     fallbacks: tuple[Rule, ...] = ()
 
 
 def _convert_failures(rule_set: RuleSet, old_failures: Iterable[_Version2Failure]) -> RuleSet:
-    """Return the rules with the failures of 0.1.2 as attempts. Values that failed together become one attempt."""
-    values_by_attempt: dict[Attempt, list[TriedValue]] = defaultdict(list)
+    """Convert the failures that release 0.1.2 stored into attempts. Values that failed together share an attempt."""
+    values_by_attempt: dict[Attempt, list[AttemptedValue]] = defaultdict(list)
     fallbacks: list[Rule] = []
     for old in old_failures:
         failure = Failure(**{member.name: getattr(old, member.name) for member in fields(Failure)})
         attempt = Attempt(values=(), started_ids=old.allowed_ids, failure=failure)
-        values_by_attempt[attempt].append(TriedValue(old.key, old.label, old.leaves, None))
+        values_by_attempt[attempt].append(AttemptedValue(old.key, old.label, old.leaves, None))
         fallbacks += old.fallbacks
     attempts = tuple(replace(attempt, values=tuple(values)) for attempt, values in values_by_attempt.items())
 
-    # That release applied every rule that had no failed value, and a fallback wherever no such rule had its ID.
+    # Release 0.1.2 applied every rule that did not contain a failed value. It applied a fallback rule only if none of
+    # those rules had the same ID.
     failed_values = [value for attempt in attempts for value in attempt.values]
     keys = {entry.key for entry in failed_values} | {rule.key for rule in fallbacks}
     last_failed_at = max(attempt.failure.time for attempt in attempts if attempt.failure)
@@ -524,10 +561,11 @@ def _convert_failures(rule_set: RuleSet, old_failures: Iterable[_Version2Failure
 
 
 def _has_complete_rules(document: Document) -> bool:
-    """Return whether every stored rule has exactly the fields that it was stored with (R8).
+    """Return whether every stored rule still has exactly the fields that it was written with.
 
-    A lost field must not get its default, which would make a temporary rule permanent, for example. A checksum would
-    show that too, but it would also confirm a guess at a masked value.
+    A missing field must not silently fall back to its default. For example, losing ``expires_at`` would make a
+    temporary rule permanent. A checksum would also detect this damage, but it could be used to confirm a guess at a
+    masked value.
     """
     field_names, scope_fields = document.get(_FIELD_NAMES_KEY), {member.name for member in fields(Scope)}
     past_rules = (

@@ -1,7 +1,13 @@
-"""What is secret in one environment (U20, YAML-20). No I/O.
+"""Determine which values are secret in an environment (U20, YAML-20).
 
-Besides what looks like a secret, that is the fields that Fuel declares as passwords, the values of sensitive rules, and
-copies of all these. A sync stores the fields in the environment's bookkeeping, so that they are known without Nailgun.
+The following values are masked, together with any copies of them:
+
+- Values that look like secrets.
+- Fields that Fuel declares as passwords. A sync stores the field names in the ``bookkeeping`` data source, so that they
+  are available without Nailgun.
+- The values of sensitive rules.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -22,10 +28,10 @@ _FIELDS_KEY = "masked_fields"
 
 
 def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documents: Iterable[Document] = ()) -> Masker:
-    """Return the masker for an environment, given its bookkeeping, its rules and some of its documents."""
+    """Return a masker for the secrets in an environment's ``bookkeeping`` document, rules and ``documents``."""
     rules = [*rule_set.rules, *rule_set.former_rules]
     leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
-    # An option's value and its flag may be separate rules.
+    # An option's value and its `secret` flag may be set by separate rules.
     flagged_keys = [
         (*path[:-1], "value")
         for rule in rules
@@ -35,14 +41,15 @@ def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documen
     masker = base.with_secrets(
         keys=[*rule_set.sensitive_keys, *flagged_keys],
         fields=read_secret_fields(bookkeeping),
-        # Masking every `admin` or `nova` would hide ordinary values, and so give the secret away.
+        # Skip short secrets such as `admin` or `nova`. Masking every occurrence would also hide ordinary values, from
+        # which a user could infer the secret.
         values=(leaf for leaf in leaves if isinstance(leaf, str) and len(leaf) >= MIN_COPY_LENGTH),
     )
     return masker.with_secrets_in(documents)
 
 
 def is_secret_key(key: Path, documents: Iterable[Document]) -> bool:
-    """Return whether a key is secret by its name, or because a neighbor in one of the documents labels it so."""
+    """Return whether a key has a secret name, or is labeled as a secret by a sibling key in any of the documents."""
     parents = (get_value(document, key[:-1]) for document in documents) if key[1:] else ()
     return is_secret_path(key) or any(
         isinstance(parent, dict) and key[-1] in find_labeled_secrets(parent) for parent in parents
@@ -50,7 +57,10 @@ def is_secret_key(key: Path, documents: Iterable[Document]) -> bool:
 
 
 def read_secret_fields(bookkeeping: Document) -> frozenset[Path]:
-    """Return the secret fields in an environment's bookkeeping. The next sync replaces unreadable ones."""
+    """Return the secret fields that are listed in an environment's ``bookkeeping`` document.
+
+    If the list is unreadable, the result is empty. The next sync replaces the list.
+    """
     try:
         return msgspec.convert(bookkeeping.get(_FIELDS_KEY, ()), frozenset[Path]) - {()}
     except msgspec.ValidationError:
@@ -58,14 +68,18 @@ def read_secret_fields(bookkeeping: Document) -> frozenset[Path]:
 
 
 def add_secret_fields(bookkeeping: Document, fields: Collection[Path]) -> dict[str, Json]:
-    """Return the bookkeeping with these fields added. None is ever removed: old versions outlive a plugin."""
+    """Return a copy of the ``bookkeeping`` document with ``fields`` added to its secret fields.
+
+    Fields are never removed, because old document versions may still contain the secrets of an uninstalled plugin.
+    """
     return {**bookkeeping, _FIELDS_KEY: [list(path) for path in sorted(read_secret_fields(bookkeeping).union(fields))]}
 
 
 def mask_bookkeeping(data: Json, masker: Masker) -> Json:
-    """Return a document of the ``bookkeeping`` data source without secrets. The document may be damaged.
+    """Return a ``bookkeeping`` document with its secrets masked. The document may be damaged.
 
-    Values there are not stored under their usual keys, so each is masked entirely if its top-level key has a secret.
+    These documents do not store values under their usual key paths. A value is therefore masked entirely if its
+    top-level key contains any secret.
     """
     secret_top_level_keys = {key[0] for key in masker.secret_keys}
 
@@ -80,7 +94,7 @@ def mask_bookkeeping(data: Json, masker: Masker) -> Json:
                 masked_item[name] = masker.format_placeholder(child)
             else:
                 masked_item[name] = mask_recursively(child)
-        # A damaged document cannot be parsed into rules, so any mapping with a value is taken for one.
+        # A damaged document cannot be parsed, so treat every mapping that has a `value` key as a rule.
         if "value" in item:
             masked_item["value"] = mask_rule_value(item, masked_item["value"])
         return masked_item

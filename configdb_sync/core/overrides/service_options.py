@@ -1,7 +1,9 @@
-"""Fuel's key ``configuration``, which sets any option of a service (U25). No I/O.
+"""Helpers for Fuel's ``configuration`` key, which sets options in service configuration files (U25).
 
-Its levels are a Puppet resource type, a title and a parameter: ``configuration.nova_config.DEFAULT/debug.value``.
-Every task merges the key from all files.
+The key is nested by Puppet resource type, resource title and parameter, as in
+``configuration.nova_config.DEFAULT/debug.value``. Fuel tasks always merge this key from all Hiera files.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -21,8 +23,8 @@ from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_va
 from configdb_sync.core.overrides.node_data import Documents
 
 SYNTAX_HINT = (
-    "write an option with its section, like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value,"
-    ' and there quote a title that contains a dot ("SECTION/a.b")'
+    "write an option with its section, like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value;"
+    ' in the second form, quote a title that contains a dot ("SECTION/a.b")'
 )
 
 FUEL_9_0_NAMES = {
@@ -39,13 +41,13 @@ FUEL_9_0_NAMES = {
 _TYPES_BY_9_0_NAME = {old_name: resource_type for resource_type, old_name in FUEL_9_0_NAMES.items()}
 
 _KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values()})
-"""Common types, to recognize misspellings of them. Their titles are ``SECTION/OPTION``."""
+"""Common resource types, used to detect misspelled types. Their titles have the form ``SECTION/OPTION``."""
 
 PRESENT = "present"
-"""The ``ensure`` that comes with the value of a rule."""
+"""The ``ensure`` value that is added automatically when a rule sets a service option."""
 
 OptionTexts: TypeAlias = tuple[str, ...]
-"""The text after the ``=`` in each of an option's lines. It is empty if the file has no such line."""
+"""An option's values in a configuration file: the text after ``=`` on each line. Empty if the option is not set."""
 
 _SERVICE_DEFAULT = "<SERVICE DEFAULT>"
 """OpenStack's Puppet providers remove an option that has this value."""
@@ -66,11 +68,11 @@ class ServiceOption(NamedTuple):
 
 
 _NO_OPTIONS: frozenset[ServiceOption] = frozenset()
-"""Shared, because a run keeps the options of every overridden key on every node, and most keys have none."""
+"""A shared empty set that saves memory. A sync keeps an option set per key and node, and most sets are empty."""
 
 
 def is_file_option(option: ServiceOption) -> bool:
-    """Return whether a resource is a line in a configuration file, unlike a package, a service or a whole file."""
+    """Return whether a resource is a configuration file option, rather than a package, a service or a whole file."""
     name = option.resource_type
     # The name becomes a part of a manifest when the option is removed, so it must be a plain word.
     is_option_type = name in OPTION_FILES or (
@@ -85,7 +87,10 @@ def is_known_option(option: ServiceOption) -> bool:
 
 
 def parse_option(path: KeyPath) -> ServiceOption | None:
-    """Return the resource that a path under ``configuration`` sets a parameter of, with Puppet's name for its type."""
+    """Return the Puppet resource for a parameter path under ``configuration``, or None if the path is too short.
+
+    Resource type names from Fuel 9.0 are converted to Puppet's names.
+    """
     if len(path) < _PARAMETER_DEPTH:
         return None
     return ServiceOption(normalize_type(path[1]), path[2])
@@ -97,7 +102,7 @@ def normalize_type(name: str) -> str:
 
 
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
-    """Return the options at, above or below a key in a node's documents, with Puppet's names for their types."""
+    """Return the service options in a node's documents that overlap ``key``, with normalized resource types."""
     if key[0] != CONFIGURATION_KEY:
         return _NO_OPTIONS
     prefix = key[: _PARAMETER_DEPTH - 1]
@@ -126,9 +131,9 @@ def find_changed_keys(before: Document, after: Document) -> Iterator[KeyPath]:
 
 
 def is_implied_difference(path: KeyPath, parents: Collection[JsonOrAbsent]) -> bool:
-    """Return whether a key is an ``ensure: present`` that comes and goes with a value, so that a diff can omit it.
+    """Return whether a changed key is an ``ensure: present`` that was added or removed with the option's value.
 
-    ``parents`` are the compared versions of the mapping that holds the key.
+    A diff can omit such a key. ``parents`` contains the compared versions of the key's parent mapping.
     """
     return is_ensure_key(path) and all(
         get_value(parent, ("ensure",)) == (ABSENT if get_value(parent, ("value",)) is ABSENT else PRESENT)
@@ -137,14 +142,14 @@ def is_implied_difference(path: KeyPath, parents: Collection[JsonOrAbsent]) -> b
 
 
 def is_ensure_key(path: KeyPath) -> bool:
-    """Return whether a path leads to the parameter ``ensure`` of a resource."""
+    """Return whether a path refers to a resource's ``ensure`` parameter."""
     return path[_PARAMETER_DEPTH - 1 :] == ("ensure",) and path[0] == CONFIGURATION_KEY
 
 
 def describe_ensure_change(path: KeyPath, *, was_absent: bool, is_absent: bool) -> str | None:
-    """Return a diff's line for an option that gains or loses ``ensure: absent``, or None for any other change.
+    """Return the diff line for adding or removing an option's ``ensure: absent``, or None for other changes.
 
-    The usual form would show the removal of an option as the addition of a key.
+    The regular diff format would misleadingly show the removal of an option as an added key.
     """
     option = parse_option(path)
     if was_absent == is_absent or not (is_ensure_key(path) and option and is_file_option(option)):
@@ -153,7 +158,7 @@ def describe_ensure_change(path: KeyPath, *, was_absent: bool, is_absent: bool) 
 
 
 def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
-    """Return the value of a key without any ``ensure: present`` inside it, for comparing it with a rule's."""
+    """Return a value without its ``ensure: present`` entries, so that it can be compared with a rule's value."""
     for path, leaf in iter_option_leaves(key, value):
         if path != key and is_ensure_key(path) and leaf == PRESENT:
             value = replace_value(value, path[len(key) :], ABSENT)
@@ -161,20 +166,23 @@ def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
 
 
 def iter_option_parameters(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:
-    """Like ``iter_option_leaves``, but only for the parameters of resources that are lines in a file."""
+    """Like ``iter_option_leaves``, but yield only the parameters of configuration file options."""
     for path, leaf in iter_option_leaves(key, value):
         if len(path) == _PARAMETER_DEPTH and (option := parse_option(path)) and is_file_option(option):
             yield path, leaf
 
 
 def find_missing_mapping(key: KeyPath, value: JsonOrAbsent) -> KeyPath | None:
-    """Return a path that would not hold a mapping although Puppet needs one there. That makes its tasks fail."""
+    """Return the first path at which Puppet requires a mapping but ``value`` has another type, or None.
+
+    Such a value would make Fuel tasks fail.
+    """
     leaves = iter_option_leaves(key, value)
     return next((path for path, leaf in leaves if len(path) < _PARAMETER_DEPTH and leaf != {}), None)
 
 
 def find_likely_mistake(key: KeyPath, value: JsonOrAbsent) -> str | None:
-    """Return a hint if a new key under ``configuration`` does not look like the option of a service."""
+    """Return a hint if a new key under ``configuration`` does not look like a valid service option."""
     for path, leaf in iter_option_leaves(key, value):
         if len(path) != _PARAMETER_DEPTH or path[-1] not in OPTION_PARAMETERS:
             return SYNTAX_HINT
@@ -209,9 +217,9 @@ def format_option_texts(value: Json) -> OptionTexts:
     return tuple(_normalize(format_scalar(item)) for item in items)
 
 
-def is_same_option(texts: Sequence[str], wanted: OptionTexts) -> bool:
-    """Return whether a file's lines are the wanted ones. A line that is merely repeated changes nothing."""
-    return list(dict.fromkeys(map(_normalize, texts))) == list(dict.fromkeys(wanted))
+def is_same_option(texts: Sequence[str], desired: OptionTexts) -> bool:
+    """Return whether an option's values in a file match the desired values. Duplicate lines are ignored."""
+    return list(dict.fromkeys(map(_normalize, texts))) == list(dict.fromkeys(desired))
 
 
 def _normalize(text: str) -> str:
@@ -220,10 +228,11 @@ def _normalize(text: str) -> str:
 
 
 def restore_spelling(key: KeyPath, value: Json, spelling: Json) -> Json:
-    """Return a parsed value in which each option gives the text that the user wrote (U38).
+    """Return a parsed value with its service options restored to the exact text that the user wrote (U38).
 
-    ``spelling`` is the value with its scalars as written. YAML reads ``0770`` as 504, ``1.10`` as 1.1 and ``on`` as
-    true, so these become strings again. A number or boolean that Puppet prints as it was written keeps its type.
+    YAML parses ``0770`` as 504, ``1.10`` as 1.1 and ``on`` as true, so such values are converted back to strings. A
+    number or boolean keeps its type if Puppet would write it the same way as the user did. ``spelling`` is the same
+    value with all scalars as unparsed strings.
     """
     if key[0] != CONFIGURATION_KEY:
         return value

@@ -1,7 +1,9 @@
-"""Decide which overrides each node keeps while a change is blocked (U39). This module does no I/O.
+"""Determine the stable overrides, which a node keeps while a change is blocked (U39).
 
-A node keeps what it runs. The tracker knows that, but only on this master. So the answer is written to the rules
-document, from which every path to a node is rendered.
+A node should keep the overrides that its services currently use. The deployment tracker has this information, but only
+on this master. The stable overrides are therefore stored in the rules document, which all rendering is based on.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.blocking import (
     NodeOverrides,
     find_blocked_changes,
-    is_left_out,
+    is_for_missing_service,
 )
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress
 from configdb_sync.core.overrides.override_versions import OverrideVersion, VersionFinder
@@ -36,7 +38,7 @@ from configdb_sync.core.overrides.tracking.states import KeyDeployment
 
 @dataclass(frozen=True)
 class StableFinder:
-    """Finds the stable overrides of the nodes. The attributes are those of ``AttemptEditor``."""
+    """Finds the overrides that each node keeps while a change is blocked. See ``AttemptEditor`` for the attributes."""
 
     before: RuleSet
     after: RuleSet
@@ -51,18 +53,21 @@ class StableFinder:
         known: Mapping[tuple[str, KeyPath], StableOverrides],
         revoked_keys: Collection[KeyPath] = (),
     ) -> RuleSet:
-        """Return the rules with these attempts, and with each node's stable overrides for their keys.
+        """Return the rule set with ``attempts``, and with each node's stable overrides for the affected keys.
 
-        ``known`` has the entries that the caller has decided, by node ID and key. For the ``revoked_keys``, what
-        counted as stable until now has failed.
+        Args:
+            attempts: The rollout attempts to store.
+            known: Stable overrides that the caller has already determined, by node ID and key.
+            revoked_keys: Keys whose previously stable value has now failed. Their default entry is recomputed.
         """
         entries = []
-        for key in sorted(list_concerned_keys(attempts, self.after, self.nodes)):
+        for key in sorted(list_related_keys(attempts, self.after, self.nodes)):
             stable_by_node = {
                 data.node.id: known.get((data.node.id, key)) or self.find_stable(data, key) for data in self.nodes
             }
             if key not in revoked_keys and any(key in keys for keys in self._blocked_keys.values()):
-                # The nodes that have passed meanwhile must not make the change the default.
+                # The change is still blocked on some nodes. Keep the existing default, even if other nodes have
+                # deployed the change successfully.
                 defaults = (entry for entry in self.after.stable if entry.key == key and not entry.node_ids)
                 default = next(defaults, StableOverrides(key=key))
             else:
@@ -78,12 +83,14 @@ class StableFinder:
     def _choose_default(
         self, key: KeyPath, entries: Collection[StableOverrides], attempts: Sequence[Attempt]
     ) -> StableOverrides:
-        """Return the stable overrides for nodes that are added later, given the ``entries`` of the present ones."""
+        """Return the default stable overrides for future nodes, based on the ``entries`` of the existing nodes."""
         values = [value for attempt in attempts for value in attempt.values]
         node_counts = Counter(rule for entry in entries for rule in entry.rules if rule.scope.kind != "node")
         rules: dict[RuleID, Rule] = {}
         for rule, node_count in node_counts.most_common():
-            scope_size = sum(rule.scope.matches(data.node) and not is_left_out(data, rule) for data in self.nodes)
+            scope_size = sum(
+                rule.scope.matches(data.node) and not is_for_missing_service(data, rule) for data in self.nodes
+            )
             if node_count == scope_size or not any(value.is_partly_set_by(rule) for value in values):
                 rules.setdefault(rule.id, rule)
         raw_counts = Counter(digest for entry in entries for digest in set(entry.raw_digests))
@@ -92,13 +99,17 @@ class StableFinder:
         return StableOverrides(key=key, rules=ordered_rules, raw_digests=raw_digests)
 
     def find_stable(self, data: NodeData, key: KeyPath) -> StableOverrides:
-        """Return the overrides of a key that a node runs, apart from the values of attempts that it has not passed."""
-        # A blocked key cannot change, and its record is more reliable than a tracker that may have lost its state.
+        """Return the overrides that a node currently uses for a key.
+
+        Values whose rollout has not succeeded on the node are excluded.
+        """
+        # A blocked key cannot change, so use the entry in the rules document. It is more reliable than the tracker,
+        # whose database may have been lost.
         if key in self._blocked_keys[data.node.id]:
             return self._get_recorded(data, key)
         entry = self.get_entry(data, key)
         if entry is None and not any(is_overlapping(synced.key, key) for synced in data.ledger.synced):
-            # This is the usual case of a key that is overridden for the first time, which needs no search.
+            # In the usual case, the key is overridden for the first time, and the history need not be searched.
             return StableOverrides(key=key)
         if entry is None:
             in_files = (version for version in self._versions.iter_versions(data, key) if version.is_in_files)
@@ -107,7 +118,7 @@ class StableFinder:
         return self._choose_version(data, key, self._iter_matches(data, key, read_digests, [entry.deployed_digest]))
 
     def find_previous(self, data: NodeData, key: KeyPath, digest: str) -> StableOverrides:
-        """Return the overrides of a key that a node ran before Fuel gave it the version with this digest."""
+        """Return the overrides that a node used for a key before Fuel deployed the version with this digest."""
         if entry := self.get_entry(data, key):
             versions = self._iter_matches(data, key, entry.read_digests, [entry.former_digest])
         else:
@@ -116,7 +127,7 @@ class StableFinder:
         return self._choose_version(data, key, (version for version in versions if version.digest != digest))
 
     def find_deployed(self, data: NodeData, key: KeyPath) -> OverrideVersion | None:
-        """Return the version of a key in a node's files, or None if that is still waiting to be deployed."""
+        """Return the version of a key's overrides in a node's files, or None if that version is not deployed yet."""
         entry = self.get_entry(data, key)
         if entry is None:
             return next((version for version in self._versions.iter_versions(data, key) if version.is_in_files), None)
@@ -124,13 +135,16 @@ class StableFinder:
         return self.identify(data, key, entry.digest) if is_deployed else None
 
     def is_fallback(self, data: NodeData, key: KeyPath, digest: str) -> bool:
-        """Return whether a key is blocked on a node, and the version with this digest is not the one that is set."""
+        """Return whether ``digest`` identifies an older value that a node keeps because the key is blocked."""
         return (
             key in self._blocked_keys[data.node.id] and next(self._versions.iter_versions(data, key)).digest != digest
         )
 
     def _choose_version(self, data: NodeData, key: KeyPath, versions: Iterable[OverrideVersion]) -> StableOverrides:
-        """Return the first version that introduces no value of an attempt, or else what is on record for the node."""
+        """Return the first version that does not introduce a value from an unfinished or failed rollout.
+
+        If there is no such version, return the stable overrides that are already recorded for the node.
+        """
         values = [value for attempt in self.after.attempts for value in attempt.values]
         recorded_entries = self.after.get_stable(data.node)
         recorded = NodeOverrides.from_stable(data, recorded_entries.values())
@@ -144,7 +158,7 @@ class StableFinder:
         return self._get_recorded(data, key)
 
     def identify(self, data: NodeData, key: KeyPath, digest: str) -> OverrideVersion | None:
-        """Return the newest version of a key with a tracked digest, or None if it has left the history."""
+        """Return the newest version of a key's overrides with this digest, or None if the history no longer has it."""
         return next(self._iter_matches(data, key, [digest]), None)
 
     def _iter_matches(self, data: NodeData, key: KeyPath, *digest_groups: Collection[str]) -> Iterator[OverrideVersion]:
@@ -156,12 +170,12 @@ class StableFinder:
         return self.after.get_stable(data.node).get(key, StableOverrides(key=key))
 
     def get_entry(self, data: NodeData, key: KeyPath) -> KeyDeployment | None:
-        """Return what the tracker has for a key on a node."""
+        """Return the tracked deployment state of a key on a node, or None if the key is not tracked."""
         return next((entry for entry in self.deployments.get(data.node.id, ()) if entry.key == key), None)
 
     @cached_property
     def _blocked_keys(self) -> Mapping[str, Collection[KeyPath]]:
-        """The keys whose change each node had yet to pass before the event, by node ID."""
+        """The keys whose rollout had not yet succeeded on each node before the event, by node ID."""
         attempts = tuple(replace(attempt, started_ids=()) for attempt in self.before.attempts)
         rule_set = replace(self.before, attempts=attempts)
         return {data.node.id: find_blocked_changes(data, rule_set, self.now).keys for data in self.nodes}
@@ -171,8 +185,8 @@ class StableFinder:
         return VersionFinder(self.after, self.now, self.iter_raw_versions)
 
 
-def list_concerned_keys(attempts: Iterable[Attempt], rule_set: RuleSet, nodes: Iterable[NodeData]) -> set[KeyPath]:
-    """Return the keys of some attempts, and those of the other overrides that could set their values."""
+def list_related_keys(attempts: Iterable[Attempt], rule_set: RuleSet, nodes: Iterable[NodeData]) -> set[KeyPath]:
+    """Return the keys of ``attempts``, plus the overlapping keys of other overrides that could set the same values."""
     keys = {value.key for attempt in attempts for value in attempt.values}
     other_keys = {rule.key for rule in (*rule_set.rules, *rule_set.former_rules)}
     other_keys.update(raw.key for data in nodes for raw in data.raw)

@@ -1,8 +1,8 @@
-"""Read and write rules, ledgers and rendered blocks in ConfigDB.
+"""Read and write rules, ledgers and rendered blocks in ConfigDB (R8).
 
-Rules and ledgers are the *overrides* documents of the reserved data source ``bookkeeping``: the rules at the
-environment's level, a ledger at each node's. That needs no new definition, which tuning-box 0.1.0 could not add to an
-existing environment.
+A node's *ledger* lists the blocks that were rendered for it. Rules and ledgers are stored as the overrides documents of
+the reserved ``bookkeeping`` data source. The rules are at the environment level, and each ledger is at its node's
+level. This layout avoids an additional data source, which tuning-box 0.1.0 could not add to an existing environment.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class OverrideStorage:
 
     @property
     def can_render(self) -> bool:
-        """Whether the environment can hold ledgers, or a sync can add the data source for them."""
+        """Whether the ``bookkeeping`` data source, which rendering requires, exists or can be added by a sync."""
         return BOOKKEEPING_DATA_SOURCE in self.definitions or self.client.get_capabilities().supports_updates
 
     def read_rules(self) -> RuleSet:
@@ -89,7 +89,11 @@ class OverrideStorage:
         return RuleSet.from_document(document)
 
     def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
-        """Return the rules. Raises ``DamagedRulesError`` also if they are lost but were rendered at these levels."""
+        """Return the rules, after checking that the rules document has not been lost.
+
+        Raises ``DamagedRulesError`` if the document is unreadable, or if it is missing although rules were rendered at
+        one of these levels.
+        """
         rule_set = self.read_rules()
         if rule_set.revision == 0:
             for levels in level_paths:
@@ -119,7 +123,10 @@ class OverrideStorage:
                 yield documents.read(levels, self.definitions[name], "overrides", etags)
 
     def read_rules_document(self) -> tuple[Document, str | None]:
-        """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""
+        """Return the rules document and its ETag.
+
+        Raises ``SettingsError`` if there is no ``bookkeeping`` data source.
+        """
         if BOOKKEEPING_DATA_SOURCE not in self.definitions:
             raise SettingsError(
                 f"environment {self.environment_id} cannot hold override rules yet",
@@ -137,11 +144,13 @@ class OverrideStorage:
         *,
         has_history_entry: bool = True,
     ) -> bool:
-        """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
+        """Store the rules if the stored document still equals ``previous``, and return whether they were stored.
 
-        Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
-        The write is recognized by its history entry, even if another has followed. One without an entry must be safe to
-        repeat.
+        Without an ETag the write cannot be conditional, so the document is compared with ``previous`` first.
+
+        The document is read back to confirm the write. The write succeeded if its history entry is present, even if
+        someone else has written since. A write without a history entry cannot always be confirmed, so it must be safe
+        to repeat.
         """
         if etag is None:
             current_document, _ = self.read_rules_document()
@@ -150,7 +159,8 @@ class OverrideStorage:
         document = rule_set.to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
         msgspec.convert(document, RuleSet)
-        # After a lost response, the retry fails its condition although the write succeeded. So read it back.
+        # If a response is lost, the retried request fails its precondition although the write succeeded. Read the
+        # document back to find out.
         with suppress(PreconditionError):
             definition = self.definitions[BOOKKEEPING_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
@@ -188,8 +198,9 @@ class OverrideStorage:
     def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
         """Store a node's rendered blocks in the given data sources, and return whether anything was written.
 
-        The ledger lists a block before it is written and until it is removed, so a crash never turns one into a raw
-        override. For example, a rule that changes the block ``debug`` from A to B takes three writes:
+        A block that is not listed in the node's ledger is treated as a raw override. To be safe after a crash, a block
+        is added to the ledger before it is written, and remains listed until it has been removed. For example,
+        changing the ``debug`` block from A to B takes three writes:
 
         =========================  ========  ============  ===========
         after                      document  ``rendered``  ``pending``
@@ -210,7 +221,7 @@ class OverrideStorage:
         )
         added_blocks = new_blocks - ledger.rendered
         obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
-        # What an interrupted write has left pending in these data sources is settled by this one too.
+        # Also clear any pending entries that an interrupted write left for these data sources.
         finished_blocks = added_blocks | {block for block in ledger.pending if block.data_source in sources}
         if revision < ledger.revision and (added_blocks or obsolete_blocks):
             self._confirm_revision(revision)
@@ -222,7 +233,8 @@ class OverrideStorage:
         changed_sources = self._write_changed_documents(rendering, sources)
 
         def record_written_blocks(ledger: Ledger) -> Ledger:
-            # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
+            # Another master may have rendered the node in the meantime. Apply only the difference to the ledger, and
+            # keep the entries for blocks that are still stored.
             stored_blocks = self._select_stored_blocks(levels, (obsolete_blocks | finished_blocks) - new_blocks)
             rendered = (ledger.rendered - obsolete_blocks) | added_blocks | stored_blocks
             return replace(ledger, revision=revision, rendered=rendered, pending=ledger.pending - finished_blocks)
@@ -237,17 +249,24 @@ class OverrideStorage:
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
             self._update_overrides_document(node.levels, source, partial(rendering.update_document, source))
-            _LOG.debug("node %s: stored the overrides of %s, whose rendered blocks changed", node.id, source)
+            _LOG.debug(
+                "node %s: stored the overrides of %s, because the values from rules have changed", node.id, source
+            )
             failpoints.hit("render-written")
         for source in rendering.overrides:
             if source in sources and source not in changed_sources:
-                _LOG.debug("node %s: left the overrides of %s, whose rendered blocks are current", node.id, source)
+                _LOG.debug(
+                    "node %s: skipped the overrides of %s, because the values from rules are up to date",
+                    node.id,
+                    source,
+                )
         return changed_sources
 
     def _confirm_revision(self, revision: int) -> None:
-        """Raise ``ConcurrentChangeError`` unless a second, independent read shows this revision of the rules (R8).
+        """Read the rules again, and raise ``ConcurrentChangeError`` if their revision is not ``revision``.
 
-        Rules that are older than a node's ledger are either stale, or were restored or replaced on purpose.
+        Rules that are older than a node's last rendering either come from a stale response, or were deliberately
+        restored or replaced. A second, independent read distinguishes these cases.
         """
         effective = self.client.get_effective(self.environment_id, (), self.definitions[BOOKKEEPING_DATA_SOURCE])
         if effective.get("revision", 0) != revision:
@@ -338,7 +357,7 @@ class OverrideStorage:
         ]
 
     def iter_raw_versions(self, address: RawAddress) -> Iterator[Json]:
-        """Yield the values that a raw override has had, the newest first, as far as the server keeps them."""
+        """Yield the current and past values of a raw override that the server has kept, newest first."""
         document_address = self._build_address(address.levels, address.data_source)
         for document in changes.iter_version_contents(self.client, document_address, OVERRIDES):
             if address.key in document:
@@ -364,7 +383,7 @@ class OverrideStorage:
         return [override.address for path in paths_by_level.values() for override in self.read_raw_overrides(path)]
 
     def _select_stored_blocks(self, levels: LevelPath, blocks: Collection[BlockDigest]) -> set[BlockDigest]:
-        """Return those of ``blocks`` that are in the node's override documents now."""
+        """Return the subset of ``blocks`` that is currently stored in the node's override documents."""
         documents = {
             source: self.client.get_overrides(self.environment_id, levels, self.definitions[source])
             for source in {block.data_source for block in blocks} & self.definitions.keys()

@@ -18,11 +18,11 @@ from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, R
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
+from configdb_sync.fuel.nodes.option_definitions import OptionQuery
 from configdb_sync.fuel.nodes.option_facts import (
     OptionFacts,
-    OptionQuestions,
-    Survey,
+    OptionInspection,
+    OptionQueries,
 )
 
 ResultT = TypeVar("ResultT", bound=ChangeResult)
@@ -30,78 +30,90 @@ ResultT = TypeVar("ResultT", bound=ChangeResult)
 
 def check_and_change(
     change: Callable[..., ResultT],
-    ask: Callable[[OptionQuestions], Survey],
+    inspect_options: Callable[[OptionQueries], OptionInspection],
     cache_file: Path,
     *,
-    can_ask: bool,
+    can_inspect: bool,
     dry_run: bool,
 ) -> ResultT:
-    """Call ``change(dry_run=...)``, and add the warnings about its options and their old values to the result.
+    """Validate a change's service options on the nodes, and then apply the change.
 
-    Once the nodes have replied, ``change`` also gets the ``secret_options`` for its ``OverrideEditor``.
-    Raises ``InvalidRuleError``, before anything is stored, if a service rejects a new value.
+    ``change`` is called with a ``dry_run`` argument. After the nodes have responded, it may be called again with an
+    additional ``secret_options`` argument for its ``OverrideEditor``.
+
+    Returns:
+        The result of ``change``, extended with option warnings and the options' old values.
+
+    Raises:
+        InvalidRuleError: A service rejects a new value. Nothing has been stored.
     """
-    # The nodes are asked about a dry run, because a stage would have to wait for the lock of the real change.
-    needs_trial = can_ask and not dry_run
-    result = change(dry_run=dry_run or needs_trial)
-    questions = defaultdict(list)
-    for status, question in _iter_questions(result.statuses):
+    # Query the nodes based on a dry run. The real change holds the environment lock, so querying the nodes during that
+    # change would delay any running stage.
+    needs_preview = can_inspect and not dry_run
+    result = change(dry_run=dry_run or needs_preview)
+    queries = defaultdict(list)
+    for status, query in _iter_queries(result.statuses):
         for node_id in status.nodes:
-            questions[node_id].append(question)
-    survey = ask(questions)
-    warnings = _check_values(result, survey)
-    secret_options = option_validation.find_secret_options(survey, result.masker)
-    if needs_trial or secret_options:
+            queries[node_id].append(query)
+    inspection = inspect_options(queries)
+    warnings = _check_values(result, inspection)
+    secret_options = option_validation.find_secret_options(inspection, result.masker)
+    if needs_preview or secret_options:
         result = change(dry_run=dry_run, secret_options=secret_options)
-    name_problems = update_name_problems(cache_file, survey, dry_run=dry_run)
-    warnings |= option_validation.collect_warnings(survey, name_problems, result.masker)
+    name_problems = update_name_problems(cache_file, inspection, dry_run=dry_run)
+    warnings |= option_validation.collect_warnings(inspection, name_problems, result.masker)
     return replace(
         result,
         warnings={**result.warnings, **warnings},
-        value_changes=tuple(option_validation.add_old_values(result.value_changes, survey, result.masker)),
+        value_changes=tuple(option_validation.add_old_values(result.value_changes, inspection, result.masker)),
     )
 
 
 def add_last_warnings(statuses: Sequence[OverrideStatus], cache_file: Path) -> list[OverrideStatus]:
-    """Return the overrides with what the last checks have said about their options' names. No node is asked."""
+    """Return the statuses with the cached option name warnings added. No node is contacted."""
     problems = read_name_problems(cache_file)
 
     def add_warnings(status: OverrideStatus) -> OverrideStatus:
-        names = [option_validation.format_option(question) for _, question in _iter_questions([status])]
+        names = [option_validation.format_option(query) for _, query in _iter_queries([status])]
         messages = (problems.get(node_id, {}).get(name) for name in names for node_id in status.nodes)
         return replace(status, warnings=(*status.warnings, *dict.fromkeys(filter(None, messages))))
 
     return list(map(add_warnings, statuses))
 
 
-def _iter_questions(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[OverrideStatus, OptionQuestion]]:
+def _iter_queries(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[OverrideStatus, OptionQuery]]:
     for status in statuses:
         if not isinstance(status.override, RemovedOverride):
-            for question in option_validation.list_questions(status.key, status.override.value):
-                yield status, question
+            for query in option_validation.list_option_queries(status.key, status.override.value):
+                yield status, query
 
 
 def _has_new_value(rule: Rule, change: Change | None) -> bool:
-    """Return whether a change does more to a rule than, for example, hand it over to a file."""
+    """Return whether a change sets a new value for a rule, rather than only changing metadata such as its manager."""
     if change is None or rule not in change.added:
         return False
     return not any(old.id == rule.id and is_json_equal(old.target, rule.target) for old in change.removed)
 
 
-def _check_values(result: ChangeResult, survey: Survey) -> dict[OverrideWarning, list[str]]:
-    """Raise ``InvalidRuleError`` for rejected new values. Return warnings for stored ones, and those without a node."""
+def _check_values(result: ChangeResult, inspection: OptionInspection) -> dict[OverrideWarning, list[str]]:
+    """Raise ``InvalidRuleError`` if a service rejects a new value.
+
+    Returns:
+        Warnings for rejected values that were already stored, and for overrides that could not be checked because they
+            apply to no node.
+    """
     warnings: dict[OverrideWarning, list[str]] = {}
     errors = []
-    for status, question in _iter_questions(result.statuses):
-        if question.texts and not status.nodes:
+    for status, query in _iter_queries(result.statuses):
+        if query.texts and not status.nodes:
             facts = OptionFacts(problem="it applies to no known node")
             message = f"{status.override} was not checked: {facts.problem}"
             warnings[OverrideWarning(WarningKind.OPTION_UNCHECKED, status.key, message)] = []
-            for warning in option_validation.find_reference_warnings(question, facts, result.masker):
+            for warning in option_validation.find_reference_warnings(query, facts, result.masker):
                 warnings[warning] = []
-        if node_ids := [node_id for node_id in status.nodes if survey[node_id][question].description.is_rejected]:
-            facts = survey[node_ids[0]][question]
-            message = option_validation.describe_rejection(status.key, question, facts, result.masker)
+        if node_ids := [node_id for node_id in status.nodes if inspection[node_id][query].description.is_rejected]:
+            facts = inspection[node_ids[0]][query]
+            message = option_validation.describe_rejection(status.key, query, facts, result.masker)
             if isinstance(status.override, Rule) and _has_new_value(status.override, result.change):
                 errors.append(message)
             else:

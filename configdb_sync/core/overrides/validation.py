@@ -1,4 +1,7 @@
-"""Check that a new rule does what its author intends, and give its value the right type (U25). No I/O."""
+"""Check new rules for likely mistakes, and convert their values to the expected type (U25).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides import service_options
-from configdb_sync.core.overrides.blocking import is_left_out
+from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
 from configdb_sync.core.overrides.rule_readers import describe_fragment, find_fragment_readers
@@ -39,7 +42,7 @@ _YAML_STARTS = ("[", "{", '"', "'")
 _TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
 _MERGEABLE_TYPES = {LookupType.HASH: ("mapping",), LookupType.ARRAY: ("list", "string")}
 _MAX_REASON_LENGTH = 1000
-_OPTION_ADVICE = "for the option of a service, write FILE:SECTION/OPTION, like nova.conf:DEFAULT/debug; otherwise"
+_OPTION_ADVICE = "for a service option, write FILE:SECTION/OPTION, like nova.conf:DEFAULT/debug; otherwise"
 _MAX_DEPTH = 100
 
 
@@ -48,7 +51,7 @@ class InvalidRuleError(SettingsError):
 
 
 class UnknownKeyError(InvalidRuleError):
-    """No node in the rule's scope has its key, and no task there is known to read it."""
+    """The rule's key does not exist on any node in its scope, and no task on those nodes is known to read it."""
 
 
 class TypeMismatchError(InvalidRuleError):
@@ -93,7 +96,11 @@ class Secret:
 
 
 def unwrap_value(key: KeyPath, wrapped_value: Secret | Untyped | JsonOrAbsent) -> tuple[JsonOrAbsent, Json]:
-    """Return a checked value, and its spelling if it was ``Untyped``. Raises ``SettingsError``."""
+    """Unwrap and validate a ``Secret``, ``Untyped`` or plain value. Raises ``SettingsError``.
+
+    Returns:
+        The parsed value, and the value as the user typed it. The second item is None unless the value was ``Untyped``.
+    """
     value = wrapped_value.value if isinstance(wrapped_value, Secret) else wrapped_value
     spelling = None
     if isinstance(value, Untyped):
@@ -133,7 +140,7 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
     except ValueError as error:
         raise InvalidRuleError(f"the value of {key_text} is invalid: {error}", hint="use JSON types only") from None
     typed.check_storable_strings(value)
-    # The rules document nests values further, and must stay readable.
+    # The rules document adds more levels of nesting around the value, and must remain parsable.
     if _measure_depth(value) > _MAX_DEPTH:
         raise InvalidRuleError(f"the value of {key_text} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
     if contains_mask([key, value]):
@@ -186,7 +193,7 @@ def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
 
 
 def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
-    """Run the checks that need no node's values. Raises ``SettingsError``."""
+    """Run the checks on a proposed rule that do not require the nodes' values. Raises ``SettingsError``."""
     rule = proposal.rule
     key_text = format_key(rule.key)
     check_target(rule.key, rule.target)
@@ -209,24 +216,24 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
 
 
 def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:
-    """Raise ``InvalidRuleError`` for an option whose service none of the nodes selected for it has (F10)."""
+    """Raise ``InvalidRuleError`` if a rule sets an option for a service that is on none of the selected nodes (F10)."""
     pairs_by_key: dict[KeyPath, list[tuple[NodeData, Rule]]] = defaultdict(list)
     for proposal in proposals:
         if not proposal.new_node:
             rule = proposal.rule
             pairs_by_key[rule.key] += [(data, rule) for data in nodes if rule.scope.matches(data.node)]
     for key, pairs in pairs_by_key.items():
-        if pairs and all(is_left_out(data, rule) for data, rule in pairs):
+        if pairs and all(is_for_missing_service(data, rule) for data, rule in pairs):
             node_ids = format_node_ids(list(dict.fromkeys(data.node.id for data, _ in pairs)))
             raise InvalidRuleError(
                 f"{format_key(key)} would reach no node: its service has not been seen on {node_ids}",
-                hint="select nodes that run the service, or sync them if they have just got it; use `new_node` if one"
-                " will get it later",
+                hint="select nodes that run the service. If the service was just installed, sync the nodes first."
+                " If it will be installed later, use `new_node`",
             )
 
 
 def find_parent_rules(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
-    """Return the rules on the keys that contain the key of ``rule``."""
+    """Return the rules that are set on a parent key of ``rule.key``."""
     return [other for other in rules if is_prefix(other.key, rule.key[:-1])]
 
 
@@ -239,17 +246,18 @@ def validate_and_convert_value(
     *,
     reader_map: ReaderMap | None = None,
 ) -> Rule:
-    """Check a proposal against the nodes in its scope, and return its rule with the type of the value it replaces.
+    """Validate a proposed rule against the nodes in its scope, and convert its value to the existing value's type.
 
-    Three questions are asked in turn, and the first "no" is the error:
+    Three checks run in order:
 
-    1. Can the rule be applied to at least one node? On the others it is merely blocked. A leaf must not replace a
-       manifest's default mapping on any of them.
-    2. Does the key exist? A misspelled key would be deployed without any effect. ``new_key`` skips this.
-    3. Does the value have the type of the one it replaces, or can it be converted? ``change_type`` skips this.
+    1. The rule must be applicable to at least one node. On the other nodes it is reported as blocked. A rule on a
+       nested key must not replace a manifest's default mapping on any node.
+    2. The key must exist, because a misspelled key would be deployed without any effect. ``new_key`` skips this check.
+    3. The value must have the same type as the value that it replaces, or be convertible to that type. ``change_type``
+       skips this check.
 
-    A scope without nodes passes the first two. Only the value of the returned rule may differ from the proposal's.
-    For example, on a node with ``{fuel_version: "9.0", workers_max: 2}``::
+    The first two checks always pass if the scope has no nodes. For example, on a node with
+    ``{fuel_version: "9.0", workers_max: 2}``::
 
         fuel_version=9.10    the string "9.10", as it was typed, and not the number 9.1
         workers_max.api=4    InvalidRuleError (1), because workers_max is not a mapping
@@ -257,11 +265,16 @@ def validate_and_convert_value(
         workers_max=many     TypeMismatchError (3)
 
     Args:
-        rules: The current rules. A key that one of them added exists, too.
-        sample_documents: Documents in which to find similar keys. Read only if the key is unknown.
-        reader_map: A top-level key that a task of these nodes may read exists, too (U33).
+        rules: The current rules. A key that one of these rules added is treated as existing.
+        sample_documents: Documents in which to find similar keys. They are read only if the key is unknown.
+        reader_map: The tasks that may read each key. A top-level key is treated as existing if a task on these nodes
+            may read it (U33).
 
-    Raises ``InvalidRuleError``.
+    Returns:
+        The proposed rule, in which only the value may have changed.
+
+    Raises:
+        InvalidRuleError: A check failed.
     """
     rule = proposal.rule
     replaced_values = _try_rule_on_nodes(rule, nodes, rules, now)
@@ -277,7 +290,8 @@ def validate_and_convert_value(
     if proposal.change_type:
         return rule
     _check_options_are_single_lines(rule)
-    # A new key has no type to compare with, and null passes for any type. Only the key's readers can object to these.
+    # A new key has no existing type to compare with, and null is accepted for any type. In both cases, check the value
+    # against the tasks that read the key instead.
     if reader_map is not None and (not replaced_values or rule.value is None):
         _check_mergeable(rule, roles, reader_map)
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
@@ -311,7 +325,7 @@ def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Ru
 def _check_mapping_is_whole(
     rule: Rule, nodes: Iterable[NodeData], rules: Iterable[Rule], now: datetime, reader_map: ReaderMap | None
 ) -> None:
-    """Raise ``InvalidRuleError`` if a task may take the one leaf of a rule for a whole mapping."""
+    """Raise ``InvalidRuleError`` if a rule creates an incomplete mapping that a task may use instead of its default."""
     related_rules = [other for other in rules if other.key == rule.key[:1]]
     for data in nodes:
         if tasks := find_fragment_readers(data, rule, select_active_rules(related_rules, data.node, now), reader_map):
@@ -330,21 +344,21 @@ def _mention_unread_gap(error: UnknownKeyError, nodes: Iterable[NodeData], top_k
 
 
 def _check_options_are_single_lines(rule: Rule) -> None:
-    """Raise ``TypeMismatchError`` if a rule gives a service option null, a list or several lines."""
+    """Raise ``TypeMismatchError`` if a rule sets a service option to null, a list or a multiline string."""
     for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
         # Most options take a list on one line, and only some resource types can write several lines.
         if get_option_title(path) and (leaf is None or isinstance(leaf, list) or "\n" in str(leaf).strip()):
             raise TypeMismatchError(
                 f"the value of {format_key(path)} must be one line of text",
-                hint="write a list as a,b; for one line per item, use `change_type`"
-                " (the deploy command refuses that if the node's Puppet cannot write several lines)",
+                hint="write a list as a,b. To write one line per item, use `change_type`. The deploy command"
+                " rejects such a list if the node's Puppet cannot write several lines",
             )
 
 
 def _check_new_key(
     rule: Rule, roles: Collection[str], sample_documents: Iterable[Document], reader_map: ReaderMap | None
 ) -> None:
-    """Raise ``UnknownKeyError`` unless a key that no node has is a service option, or has a reader."""
+    """Raise ``UnknownKeyError`` for a new key, unless it is a service option or a task is known to read it."""
     subject = {"all": "no node has", "role": f"no node with {rule.scope} has"}.get(rule.scope.kind)
     message = f"{subject or f'{rule.scope} does not have'} the key {format_key(rule.key)}"
     hint = "use `new_key` to add it"
@@ -353,13 +367,16 @@ def _check_new_key(
             raise UnknownKeyError(message, hint=f"{mistake_hint}; if the key is right, {hint}")
         return
     if reader_map is not None:
-        # `keys` leaves out the parameters of classes that were not scanned, for which any misspelling has a reader.
+        # For a class that was not scanned, `find_readers` matches any parameter name, even a misspelled one. Also check
+        # `keys`, which excludes such parameters.
         readers = reader_map.find_readers(rule.key, roles)
         has_reader = rule.key[0] in reader_map.keys and bool(readers)
         if has_reader and len(rule.key) == 1:
             return
         if has_reader:
-            message += f"; tasks may read {format_key(rule.key[:1])}, but which keys they use in it is unknown"
+            message += (
+                f"; tasks may read {format_key(rule.key[:1])}, but it is unknown which of its nested keys they use"
+            )
         elif readers:
             message += "; it may be a parameter of a class that was not scanned, so its name cannot be checked"
         elif len(rule.key) == 1:
@@ -392,7 +409,7 @@ def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) 
 
 
 def _iter_replaced_values(data: NodeData, rule: Rule, active_rules: Sequence[Rule]) -> Iterator[Json]:
-    """Yield a node's values for a rule's key: Fuel's in lookup order, then those that overrides added."""
+    """Yield a node's existing values for a rule's key: Fuel's values in lookup order, then overridden values."""
     top_key = rule.key[0]
     raw_blocks = {raw.address.data_source: raw.value for raw in data.raw if raw.address.key == top_key}
     blocks_with_rules, _ = apply_rules(data, top_key, active_rules)
@@ -403,16 +420,16 @@ def _iter_replaced_values(data: NodeData, rule: Rule, active_rules: Sequence[Rul
 
 
 def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], spelling: Json = None) -> Json:
-    """Return ``value`` with the type of the values it replaces. Null replaces, and is replaced by, any type.
+    """Convert ``value`` to the type of the values that it replaces. Null is compatible with every type.
 
-    ``spelling`` is as in ``Proposal``. Raises ``TypeMismatchError`` unless the conversion is unambiguous.
+    See ``Proposal`` for ``spelling``. Raises ``TypeMismatchError`` if there is no unambiguous conversion.
     """
     type_names = {
         _TYPE_NAMES[type(old_value)]
         for old_value in replaced_values
         if old_value is not None and old_value is not ABSENT
     }
-    # An option is text, so 0770 may replace a number, and `on` a boolean.
+    # Service options are written as text, so a string such as `0770` or `on` may replace a number or a boolean.
     is_option_text = isinstance(value, str) and get_option_title(key) and type_names <= {"number", "boolean"}
     if value is None or not type_names or is_option_text:
         return value
@@ -442,20 +459,24 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
 
 
 def _explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> str:
-    """Return how to write a value of a type. Only text that was typed on a command line is repeated."""
+    """Return a hint on how to write a value of the expected type.
+
+    The hint quotes the user's value only if it was typed on a command line.
+    """
     key_text = format_key(key)
     if type_name == "list":
         is_repeatable = isinstance(spelling, str) and _PLAIN_ITEMS.fullmatch(spelling) and not may_be_secret(spelling)
         items = spelling.replace(",", " ").split() if is_repeatable else ("a", "b")
         hint = f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
-        # A string is almost always a list without its brackets, and changing the type would break the key's readers.
+        # If a string was given, the user almost certainly forgot the brackets. Do not suggest changing the type, which
+        # would break the tasks that read the key.
         return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
     if type_name == "string" and isinstance(value, list):
         # Fuel keeps some lists in one string.
         return f"write the items without brackets, as in {key_text}=a,b; to make it a list, use `change_type`"
     if type_name == "mapping":
         return (
-            f"set a key in it, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
+            f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
             " for another type, use `change_type`"
         )
     return f"pass {'true or false' if type_name == 'boolean' else f'a {type_name}'}, or use `change_type`"
@@ -495,5 +516,6 @@ def check_conflicts(rules: Sequence[Rule], added_rules: Collection[Rule], nodes:
                 if first in added_rules or second in added_rules:
                     raise RuleConflictError(
                         f"{first} conflicts with {second} on node {node.id}",
-                        hint="give both roles the same value, or first set the key for the nodes that have both",
+                        hint="give both roles the same value, or first set a node rule for each node that has"
+                        " both roles",
                     )

@@ -1,4 +1,4 @@
-"""Warnings about a node's overrides, for plans, syncs, the watch and the override commands."""
+"""Warnings about a node's overrides, which are shown by plans, syncs, the watcher and the override commands."""
 
 from __future__ import annotations
 
@@ -14,14 +14,19 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, form
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import get_value
-from configdb_sync.core.overrides.blocking import FAILURE_HINT, UNFINISHED_CAUSE, UNFINISHED_HINT, is_left_out
+from configdb_sync.core.overrides.blocking import (
+    FAILURE_HINT,
+    UNFINISHED_CAUSE,
+    UNFINISHED_HINT,
+    is_for_missing_service,
+)
 from configdb_sync.core.overrides.derived_values import (
     DERIVED_KEYS,
     GLOBALS,
     find_stale_copies,
     is_read_by_globals_task,
 )
-from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_wanted_options
+from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_desired_options
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
@@ -33,7 +38,8 @@ from configdb_sync.core.overrides.service_options import iter_option_parameters
 from configdb_sync.core.overrides.tracking.states import State
 
 CHANGED_LIST_HINT = (
-    "compare them with `configdb-sync lookup KEY --node NODE --explain`, then give the rule a new value or reason"
+    "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
+    " new value or reason"
 )
 _GLOBALS_HINT = "on a master, the deploy command runs it"
 
@@ -68,7 +74,7 @@ class WarningKind(StrEnum):
 
 @dataclass(frozen=True)
 class OverrideWarning:
-    """A potential problem with an override. The message names keys, never values.
+    """A potential problem with an override. The message may contain keys, but never values.
 
     Attributes:
         scope: The rule's scope or the raw override's levels, if the warning is about the state of an override.
@@ -85,9 +91,10 @@ class OverrideWarning:
 def find_state_warnings(
     rendering: Rendering, overrides: Iterable[Rule | RawOverride] | None = None
 ) -> Iterator[OverrideWarning]:
-    """Yield a warning for each of ``overrides``, by default all of the node's, that has no effect.
+    """Yield a warning for each blocked or shadowed override. By default, all of the node's overrides are checked.
 
-    A more specific rule winning is normal, and is omitted. For rollouts, see ``find_blocked_change_warnings``.
+    Being shadowed by a more specific rule is normal and is not reported. Overrides that are blocked by a rollout are
+    reported by ``find_blocked_change_warnings``.
     """
     if overrides is None:
         overrides = [*rendering.rules, *rendering.data.raw]
@@ -107,57 +114,58 @@ def find_state_warnings(
 
 
 def describe_change(key: KeyPath) -> str:
-    """Return how warnings name a blocked change. They go to logs, so this has no value."""
+    """Return the phrase for a blocked change in a warning. It omits the value, because warnings are logged."""
     return f"the change of {format_key(key)}"
 
 
 def describe_failure(failure: Failure, subject: str) -> str:
-    """Return where, when and why the change ``subject`` failed, and what to do."""
+    """Return a message that explains where, when and why the change ``subject`` failed, and how to continue."""
     return f"{subject} failed {failure.circumstances}, so no further node gets it; {FAILURE_HINT}"
 
 
 def describe_unfinished_change(key: KeyPath) -> str:
-    """Return why nodes do not get the change of a key although it has not failed, and what to do."""
+    """Return a message that explains that a change is blocked by an unfinished rollout, and how to continue."""
     return f"{describe_change(key)} is blocked until a rollout succeeds; {UNFINISHED_HINT}"
 
 
 def find_blocked_change_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each change that the node does not get, because its rollout has not succeeded (U39)."""
+    """Yield a warning for each change that is blocked on the node because its rollout has not succeeded (U39)."""
     for failure in rendering.blocked_changes.failures:
         yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, describe_change(failure.key)))
     for key in rendering.blocked_changes.unfinished_keys:
         yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
     for address in rendering.unstoppable:
         message = (
-            f"the raw override of {format_key([address.key])} {address.location} has that value, and cannot be held"
-            " back, so Fuel's next deployment would use it; remove it with"
-            " `configdb-sync config rm-override --node NODE --key KEY` (without --node if it is the environment's)"
+            f"the raw override of {format_key([address.key])} {address.location} contains the failed value and cannot"
+            " be blocked, so Fuel's next deployment would use that value. Remove the raw override with"
+            " `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the environment level)"
         )
         yield OverrideWarning(WarningKind.FAILED, (address.key,), message, address.levels, address.data_source)
 
 
 def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each of ``rules`` that leaves a node in its scope out, for lack of a service (F10)."""
+    """Yield a warning for each rule that is skipped on a node because the node does not have the service (F10)."""
     for rule in rules:
-        if rule.scope.matches(data.node) and is_left_out(data, rule):
-            message = f"{format_key(rule.key)} is left out where its service has not been seen"
+        if rule.scope.matches(data.node) and is_for_missing_service(data, rule):
+            message = f"{format_key(rule.key)} is skipped on nodes where its service has not been seen"
             yield OverrideWarning(WarningKind.NO_SERVICE, rule.key, message)
 
 
 def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
     """Yield a warning for each entry of ``configuration`` that keeps Fuel from writing overridden options (U38)."""
     entries = find_blocking_entries(rendering.effective)
-    for key in entries if entries and list_wanted_options(rendering) else ():
+    for key in entries if entries and list_desired_options(rendering) else ():
         sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
         message = (
-            f"from 9.2 on, Fuel's own tasks write no new service option while {format_key(key)} is set"
-            f" (in {format_names(sources)}), which holds no Puppet resources; only the deploy command writes them"
+            f"from Fuel 9.2 on, Fuel tasks do not write new service options while {format_key(key)} is set (in"
+            f" {format_names(sources)}), because this key does not contain Puppet resources. Only the deploy command"
+            " writes the options"
         )
         yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
 
 
 def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override that seems to work, but that something unread may hide from Hiera (U33)."""
+    """Yield a warning for each override that may be hidden by a part of the Hiera hierarchy that was not read (U33)."""
     for override in overrides:
         key = override.key
         gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
@@ -195,14 +203,18 @@ def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterato
         parameters = iter_option_parameters((CONFIGURATION_KEY,), document.get(CONFIGURATION_KEY, ABSENT))
         if key := next((path for path, _ in parameters if path[-1] == "notify"), None):
             message = (
-                f"from 9.2 on, Fuel's own tasks may write no new service option while {format_key(key)} is set"
-                f" (in {source}); the deploy command writes them, and needs no notify"
+                f"from Fuel 9.2 on, Fuel tasks may fail to write new service options while {format_key(key)} is set"
+                f" (in {source}). The deploy command writes the options and does not need the notify parameter"
             )
             yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
 
 
 def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:
-    """Yield a warning for each secret option that Puppet may log. Some types lack ``secret``, so it is not added."""
+    """Yield a warning for each secret option whose value Puppet may log.
+
+    The ``secret`` parameter prevents this. It is not added automatically, because some resource types do not support
+    it.
+    """
     for rule in rules:
         flag_key = (*rule.key[:-1], "secret")
         is_secret_option = get_option_title(rule.key) and masker.is_secret(rule.key)
@@ -234,7 +246,7 @@ def find_globals_input_warnings(
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each input of Fuel's ``globals`` task that differs between two versions of a node's data.
 
-    The inputs are those of ``DERIVED_KEYS``, and the keys that the task is known to have made ``copies`` of.
+    The task's known inputs are the keys of ``DERIVED_KEYS`` and the input keys of ``copies``.
     """
     derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
         DERIVED_KEYS
@@ -251,8 +263,8 @@ def find_globals_input_warnings(
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
             if changed_sources.isdisjoint(BASE_SOURCES):
                 message += (
-                    f"; from Fuel 9.2 on, the task ignores {min(changed_sources)},"
-                    " so override the key in a base file instead"
+                    f"; from Fuel 9.2 on, the task ignores {min(changed_sources)}, so override the key in a base file,"
+                    " such as astute.yaml, instead"
                 )
                 yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=min(changed_sources))
             else:
@@ -264,9 +276,9 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
     ledger = rendering.data.ledger
     for source, key, _ in sorted(ledger.held_back):
         message = (
-            f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed;"
-            " remove it with `configdb-sync config rm-override --node NODE --key KEY` (without --node if it is the"
-            " environment's), and set rules instead"
+            f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed. Remove"
+            " the raw override with `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the"
+            " environment level), and set rules instead"
         )
         yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
     for rule in rendering.rules:
@@ -282,9 +294,9 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
 
 
 def find_held_back_values(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
-    """Yield the leaves of a raw override that repeated Fuel's value until Fuel changed it.
+    """Yield the values in a raw override that used to match Fuel's values, but that Fuel has since changed.
 
-    ``previous_values`` are the node's values of the data source as last uploaded.
+    ``previous_values`` is the node's last uploaded values document for the data source.
     """
     source, _, top_key = override.address
     values = data.values[source]
@@ -304,9 +316,9 @@ def find_held_back_values(data: NodeData, override: RawOverride, previous_values
 
 
 def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
-    """Yield the lists of a rule for which Fuel's own list is no longer the one that the rule first replaced.
+    """Yield the lists that a rule overrides and that Fuel has changed since the rule was first applied.
 
-    ``previous_values`` are the last uploaded values of the data sources that have changed since.
+    ``previous_values`` contains the last uploaded values of the data sources that have changed since that upload.
     """
     for key, source in product(rule.lists, data.values):
         list_id = source, key, rule.review_digest

@@ -170,7 +170,7 @@ def _count_edited_overrides(findings: Sequence[Mapping[str, Any]]) -> Counter[Fi
     """Return the numbers of pending keys that a finding about an edit names, because they have none of their own."""
     counts: Counter[File] = Counter()
     for finding in findings:
-        if names := finding["text"].partition("the edit of the overridden ")[2]:
+        if names := finding["text"].partition("will discard the edit to ")[2].partition(", because")[0]:
             listed, _, more = names.removesuffix(" more").partition(" and ")
             counts[finding["node"], finding["data_source"]] = len(listed.split(", ")) + int(more or 0)
     return counts

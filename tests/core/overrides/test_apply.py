@@ -338,7 +338,11 @@ def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: C
     cloud.env.overrides.apply(path)
     arguments = ("override", "apply", path, "--prune", "--force", "--exit-code")
     result = cloud.cli(*arguments)
-    assert (result.code, "lacks" in result.err, "override of extra" in result.err) == (ExitCode.OK, False, bool(header))
+    assert (result.code, "does not declare" in result.err, "override of extra" in result.err) == (
+        ExitCode.OK,
+        False,
+        bool(header),
+    )
 
     cloud.env.overrides.apply(write_overrides_file(cloud, PORT, name="b"))
     cloud.env.overrides.set("workers", 7, node=1, duration="1h")
@@ -346,8 +350,8 @@ def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: C
     rules = read_rules(cloud)
     result = cloud.cli(*arguments, "--format", "json")
     assert (result.code, len(result.json["unmanaged"]), read_rules(cloud)) == (code, 3, rules)
-    assert "lacks the rule on nova.port for role compute, set by the file 'b'" in result.err
-    assert "temporary rule on workers for node 1, the rule on nova.db_password for node 2, set by alice" in result.err
+    assert "does not declare the rule on nova.port for role compute (set by the file 'b'" in result.err
+    assert "temporary rule on workers for node 1, the rule on nova.db_password for node 2 (set by alice" in result.err
     assert "hunter2" not in result.out + result.err
 
 

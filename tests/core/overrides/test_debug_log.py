@@ -30,8 +30,8 @@ def test_commands_log_rules_and_documents(cloud: Cloud, caplog: pytest.LogCaptur
     assert "node 1: stored the overrides of override/node" in log
 
     log = run("override", "set", "CANARY.CANARY=CANARY-1", "--all")
-    assert "left the rules" in log
-    assert "node 1: left the overrides of override/node" in log
+    assert "did not store the rules" in log
+    assert "node 1: skipped the overrides of override/node" in log
 
     shadowed = "node 2: rule 1 for all nodes is shadowed by rule 2 for node 2"
     assert shadowed in run("override", "set", "CANARY.CANARY=CANARY-2", "--node", "2")

@@ -11,7 +11,7 @@ import pytest
 
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides import rendering as rendering_module
-from configdb_sync.core.overrides.desired_options import list_wanted_options
+from configdb_sync.core.overrides.desired_options import list_desired_options
 from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering
@@ -41,7 +41,7 @@ def build_document(**parameters: Any) -> dict[str, Any]:
 
 
 def list_texts(rendering: Rendering) -> list[tuple[str, ...]]:
-    return [wanted.texts for wanted in list_wanted_options(rendering).values()]
+    return [wanted.texts for wanted in list_desired_options(rendering).values()]
 
 
 every_shape = pytest.mark.parametrize(

@@ -131,7 +131,7 @@ def test_an_option_in_the_wrong_section_of_cinder_gets_the_right_key(cloud: Clou
     advice = {
         "DEFAULT/reserved_percentage": "LVM-backend/reserved_percentage and cinder.conf:RBD-backend/",
         "DEFAULT/volume_clear": "also set cinder.conf:LVM-backend/volume_clear",
-        "LVM_backend/reserved_percentage": "enabled_backends lacks",
+        "LVM_backend/reserved_percentage": "is not listed in enabled_backends",
         "LVM-backend/quota_volumes": "set cinder.conf:DEFAULT/quota_volumes",
     }
     correct = ["DEFAULT/zoning_mode", "DEFAULT/offload", "DEFAULT/quota_volumes", "database/reserved_percentage"]
@@ -230,7 +230,7 @@ def test_a_stage_neither_asks_nor_waits(
 
     monkeypatch.setattr(NodeServices, "describe_options", describe_during_a_stage)
     assert set_options(cloud, {QUOTA: 5}) == []
-    # The stage lists the daemons, because the option is untried (U42), but it imports no service.
+    # The stage lists the daemons, because the option is unverified (U42), but it imports no service.
     nodes.asked_ids.clear()
     cloud.sync(stage=Stage.MAIN)
     assert (len(reports), nodes.asked_ids) == (1, [])
@@ -262,7 +262,7 @@ def test_lookup_prefers_the_file_to_hiera(cloud: Cloud, nodes: InstalledServices
         cloud.rewrite(2, configuration={"nova_config": {"DEFAULT/ram_allocation_ratio": {"value": 3}}})
         cloud.sync()
     result = cloud.cli("lookup", RATIO, "--node", 2)
-    assert (result.out, "Hiera has another value" in result.err) == ("1.5\n", True)
+    assert (result.out, "Hiera has a different value" in result.err) == ("1.5\n", True)
     assert cloud.cli("lookup", RATIO, "--node", 2, "--merge", "deep").out == "3\n"
 
 

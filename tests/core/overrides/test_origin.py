@@ -227,7 +227,7 @@ def test_unknown_origin_is_asked_about_only_before_the_value_changes(
     cloud.env.overrides.set(KEY, "ours", node=2)
     cloud.sync()
     cloud.load_and_dump(2)
-    assert f"cannot tell who owns the values of {KEY}" in str(cloud.sync(stage=Stage.MAIN))
+    assert f"cannot tell whether Fuel has also set the overridden values of {KEY}" in str(cloud.sync(stage=Stage.MAIN))
     if loses_records:
         cloud.close()
         shutil.rmtree(cloud.command_line.state)
@@ -248,7 +248,7 @@ def test_accepted_file_keeps_the_value_that_fuel_took_over_while_the_records_wer
     cloud.close()
     shutil.rmtree(cloud.command_line.state)
     cloud.rewrite(2, nova={"db_password": "ours", "port": 2})
-    assert f"cannot tell who owns the values of {KEY}" in str(cloud.sync())
+    assert f"cannot tell whether Fuel has also set the overridden values of {KEY}" in str(cloud.sync())
     cloud.sync(accept="node")
     cloud.env.overrides.unset(KEY, node=2)
     cloud.sync()
@@ -424,7 +424,7 @@ def test_all_copies_of_a_password_follow_nailgun_when_their_rules_end(
         assert cloud.env.sync().exit_code == ExitCode.PARTIAL
         assert_password_is("rotated")
         nailgun.handlers.clear()
-    assert ("stay without an override" in str(cloud.sync())) == (fuel_password == "rotated")
+    assert ("apply even without an override" in str(cloud.sync())) == (fuel_password == "rotated")
     assert_password_is(fuel_password)
 
 
@@ -446,7 +446,7 @@ def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Clo
     if Stage.MAIN in stages:
         assert cloud.path(2, "globals").read_bytes() == cloud.read_original(2, "globals")
     else:
-        assert "Fuel may have replaced the earlier secret: nova_db_password, sql_connection" in result.out
+        assert "Fuel may have replaced their earlier values: nova_db_password, sql_connection" in result.out
 
 
 @pytest.mark.parametrize("stages", [[], [None], [Stage.PRE]])
@@ -545,7 +545,7 @@ def test_edit_stays_undoable_if_another_node_is_deployed(cloud: Cloud, nailgun: 
     cloud.edit(2, "astute", "workers: 2", "workers: 77")
     nailgun.get_node("1")["status"] = "deploying"
     cloud.rewrite(1, workers=3)
-    assert "uploaded changes from the node, which this deployment did not make (node 2)" in run_stages(cloud, stage)
+    assert "changed outside this deployment, and the changes were uploaded (node 2)" in run_stages(cloud, stage)
     assert cloud.read_effective(2)["workers"] == 77
     assert cloud.sync(node_changes="undo").writes == 1
     assert cloud.read(2) == yaml.safe_load(cloud.read_original(2))
@@ -555,7 +555,7 @@ def test_upload_to_a_node_that_is_still_listed_as_ready_is_no_edit(cloud: Cloud,
     cloud.sync()
     nailgun.get_deployment_data("2")["workers"] = 3
     cloud.rewrite(2, workers=3)
-    assert "from the node" not in run_stages(cloud, Stage.PRE)
+    assert "changed outside this deployment" not in run_stages(cloud, Stage.PRE)
     nailgun.get_deployment_data("2")["workers"] = 4
     assert cloud.sync(node_changes="undo").writes == 0
 
@@ -568,7 +568,7 @@ def test_edit_stays_undoable_if_the_deployment_skips_globals(cloud: Cloud, stage
         cloud.env.overrides.set("a", 1, node=2, data_source="globals")
         cloud.sync()
     cloud.edit(2, "globals", "workers: 2", "workers: 77")
-    assert "globals.yaml: uploaded changes from the node" in run_stages(cloud, *stages)
+    assert "globals.yaml: the file was changed outside this deployment" in run_stages(cloud, *stages)
     cloud.sync(node_changes="undo")
     assert cloud.read(2, "globals")["workers"] == 2
 
@@ -597,7 +597,7 @@ def test_edit_of_an_operators_file_stays_undoable_after_a_deployment(cloud: Clou
         cloud.sync()
         for source in ("override/node", "override/plugins"):
             cloud.write(2, source, {"retries": retries})
-    assert run_stages(cloud, *Stage).count("uploaded changes from the node") == 1
+    assert run_stages(cloud, *Stage).count("changed outside this deployment") == 1
     cloud.sync(node_changes="undo")
     assert (cloud.read(2, "override/node"), cloud.read(2, "override/plugins")) == ({"retries": 600}, {"retries": 7})
 
@@ -610,7 +610,7 @@ def test_restore_neither_uploads_a_planted_file_nor_closes_its_finding(cloud: Cl
     for _ in range(2):
         result = cloud.cli("node", "restore", "--yes")
         assert result.code == ExitCode.PARTIAL
-        assert "delete it if it does not belong there" in result.out + result.err
+        assert "If the file does not belong on the node, delete it" in result.out + result.err
         assert (cloud.read(2)["workers"], cloud.read_effective(2, "override/node")) == (2, {})
     assert ("drifted", "override/node") in {
         (item["kind"], item["data_source"]) for item in run_watch(cloud)["findings"]
@@ -621,7 +621,7 @@ def test_restore_warns_of_a_symbol_that_becomes_a_string(cloud: Cloud) -> None:
     cloud.path(2, "globals").write_text("nova:\n  manager: !ruby/sym undef\nlisten: '::'\n")
     cloud.sync()
     cloud.path(2, "globals").unlink()
-    assert "to correct: nova.manager\n" in cloud.cli("node", "restore", "--dry-run").out
+    assert "restored as strings in nova.manager. To" in cloud.cli("node", "restore", "--dry-run").out
 
 
 def test_restored_key_is_not_described_as_a_removed_override(cloud: Cloud, nailgun: Nailgun) -> None:

@@ -60,7 +60,7 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     overrides = cloud.env.overrides
     result = overrides.set("workers_ratio", 2, all_nodes=True)
     assert (list(result.readers.values()), result.warnings) == ([{"1": ("globals", "api"), "2": ()}], {})
-    for key, advice in (("mirror_type", "globals may read it"), ("nova_db_password", "computes it from nova")):
+    for key, advice in (("mirror_type", "globals task may read it"), ("nova_db_password", "computes it from nova")):
         (warning,) = overrides.set(key, "changed", node=2).warnings
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)
     result = overrides.set("nova.port", 2, node=2, data_source="override/node")

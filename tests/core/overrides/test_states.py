@@ -169,6 +169,6 @@ def test_edit_of_an_overridden_key_is_one_finding_that_the_watch_repairs(cloud: 
     cloud.edit(2, "astute", old, new)
     _, (finding,) = Outputs(cloud).assert_all_agree()
     assert finding["kind"] == "drifted"
-    assert finding["text"].endswith("a sync discards the edit of the overridden workers")
+    assert finding["text"].endswith("the next sync will discard the edit to workers, because overrides take precedence")
     cloud.cli("watch", "--apply")
     assert cloud.read(2)["workers"] == 9

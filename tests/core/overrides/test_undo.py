@@ -145,6 +145,6 @@ def test_runs_can_be_listed_and_shown_without_configdb_or_an_environment(cloud: 
     options = ("--configdb", "http://127.0.0.1:9", "-f", "json")
     listing = cloud.command_line("history", "list", *options)
     (run,) = listing.json["entries"]
-    assert listing.err.count("changes are missing") == 1
+    assert listing.err.count("changes are not listed") == 1
     for entry_id in (run["id"][:12], "last"):
         assert cloud.command_line("history", "show", entry_id, *options).json["id"] == run["id"]

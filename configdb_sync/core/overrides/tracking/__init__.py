@@ -1,47 +1,62 @@
-"""Whether an overridden key is pending, synced or deployed on a node (U29, U34).
+"""Track whether each overridden key is pending, synced or deployed on each node (U29, U34).
 
-Each key has its own state on each node::
+Every key has a separate state on every node::
 
     set, change, remove or expiry of an override, in any state
        |
-       v        a sync leaves the         a complete deployment by Fuel, or a
-    PENDING --- value in the files ---> SYNCED --- checked batch of `deploy` ---> DEPLOYED
+       v        a sync writes the         a complete deployment by Fuel, or a
+    PENDING --- value to the files ---> SYNCED --- checked batch of `deploy` ---> DEPLOYED
                                            ^                                         |
                                            +--- tasks may have run without it -------+
 
-**Pending**: one of the node's files was not last seen with the key's effective value, or ConfigDB does not give that
-value yet. This is computed from the rules, in ``pending``. The other two states are history, so they are stored.
+**Pending**: one of the node's files did not contain the key's effective value when it was last read, or ConfigDB does
+not return that value yet. The ``pending`` module computes this state from the rules. The other two states depend on
+past events, so they are stored.
 
-**Synced**: the files have the value, but the services may not. Lists add why: "not deployed", "being deployed", or
-"deployment unknown" if Nailgun could not be asked or this master has not recorded the sync.
+**Synced**: the files contain the value, but the services may not use it. Listings add the detail "not deployed", "being
+deployed" or "deployment unknown". The deployment is unknown if Nailgun could not be queried, or if this master has not
+recorded the sync.
 
-**Deployed**: one of these has followed the sync. The order comes from Nailgun's transaction IDs, never from a clock.
+**Deployed**: one of the following conditions was met after the sync. Events are ordered by Nailgun's transaction IDs,
+never by timestamps.
 
-- A successful transaction of Fuel has run all of the node's tasks, with the stages ``pre`` and ``main``. Deploy Changes
-  usually skips tasks, and then does not count. It never counts for service options, which Fuel writes too late.
-- A batch of ``deploy`` had the key, and the node has passed its checks. For an option, the daemons have also read it,
-  or were found to run with it already.
-- Nothing was needed: the override only repeats Fuel's value on a node that is ready (U40).
+- A successful Fuel transaction ran all of the node's tasks, including the ``pre`` and ``main`` stages. Deploy Changes
+  usually skips tasks, and then does not qualify. This condition never applies to service options, because Fuel writes
+  them after it has started the services.
+- A ``deploy`` batch included the key, and the node passed its checks. For a service option, the daemons must also have
+  read the new value, or must have been using it already.
+- The override equals Fuel's value and the node is ready, so no deployment is needed (U40).
 
-A deployed key goes back to synced if a sync has to put it back into a file. The rewrite that precedes a deployment's
-own stages is excused, unless an earlier deployment has rewritten the files without them. A key also goes back if the
-node is installed again, a task resets the option, its line is edited, or the state is restored from a backup that is
-older than Fuel's last deployment. A removed override takes the same way as a new one, and is forgotten once it is
-deployed. In any doubt, a key is not deployed.
+A deployed key returns to the synced state in these cases:
 
-The interface is ``tracker.DeploymentTracker``, which takes reports of events and answers questions. It speaks in the
-types of ``states``, and ``progress`` turns those into numbers and text. That is all that most callers need.
+- A sync has to write the override to a file again. The routine rewrite just before a deployment's stages is exempt,
+  unless an earlier deployment rewrote the files without running the stages.
+- The node is reinstalled.
+- The service option is reset by a task or edited manually.
+- The state database is restored from a backup that is older than Fuel's last deployment.
 
-Code that has a node's data at hand anyway also computes a part of the answer, so that nobody reads the node twice:
+The removal of an override passes through the same states, and is no longer tracked once it is deployed. If the state is
+uncertain, the key is treated as not deployed.
 
-=================  ==============================================================================
-a sync             ``observations`` (what it found and left), ``pending``, ``recorders``
-a change of rules  ``pending``, ``recorders``
-a list or a plan   ``pending``, and ``equivalent_nodes`` to read one node of those that are alike
-``status``         ``recount``, if someone else has written to ConfigDB
-``deploy``         ``stage_runs`` (did the stages run?), ``task_effects`` (what do tasks do?)
-=================  ==============================================================================
+Most callers only need ``tracker.DeploymentTracker`` (the *tracker*), which records events and answers queries. The
+``states`` module defines its data types, and ``progress`` summarizes them as counts and text.
 
-The rest is private. ``transitions`` decides every arrow to and from deployed, ``fuel_history`` reads Nailgun's history
-for it, ``rows`` encodes the result, and ``count_validity`` knows whether that still describes ConfigDB.
+Code that has already loaded a node's data performs part of the computation, to avoid reading the node twice:
+
+===================  ====================================================================
+caller               modules
+===================  ====================================================================
+a sync               ``observations``, ``pending``, ``recorders``
+a rule change        ``pending``, ``recorders``
+a listing or a plan  ``pending``, and ``equivalent_nodes`` to read one node of each group
+``status``           ``recount``, if someone else has written to ConfigDB
+``deploy``           ``stage_runs``, ``task_effects``
+===================  ====================================================================
+
+The remaining modules are private:
+
+- ``transitions`` implements all transitions to and from the deployed state.
+- ``fuel_history`` reads Nailgun's deployment history.
+- ``rows`` serializes the tracked state.
+- ``count_validity`` detects whether the tracked state still matches ConfigDB.
 """

@@ -1,9 +1,11 @@
-"""A stamp that shows whether the tracker's counts of pending, synced and deployed keys are still true (U29, U34).
+"""Detect whether the stored counts of pending, synced and deployed keys are still valid (U29, U34).
 
-Computing the keys' states means reading every node's documents. A sync and a change of the overrides do that anyway for
-their nodes, and store the result in the tracker. It stays true until a rule expires or someone else writes to ConfigDB,
-so the stamp holds the revision of ConfigDB up to which all writes are accounted for. In any doubt, the stamp is left
-behind, and the next reader computes the states again.
+Computing the key states requires reading every node's documents. Syncs and override changes already read the documents
+of the nodes that they affect, so they store the resulting states in the tracker. These states remain valid until a rule
+expires or someone else writes to ConfigDB.
+
+A *validity marker* records the ConfigDB revision that the stored counts reflect. If a write may have been missed, the
+marker is not advanced, and the states are recomputed the next time that they are needed.
 """
 
 from __future__ import annotations
@@ -21,47 +23,60 @@ from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 
 
-class _Stamp(msgspec.Struct, frozen=True):
-    """The default is true of a new environment. ``counted_at`` is when all states were last computed."""
+class _ValidityMarker(msgspec.Struct, frozen=True):
+    """The ConfigDB revision for which the key counts are valid. The defaults describe a new environment.
+
+    ``counted_at`` is the time at which all key states were last computed.
+    """
 
     revision: Revision = Revision()
     counted_at: datetime = datetime.min.replace(tzinfo=UTC)
 
 
 @dataclass(frozen=True)
-class CountStamp:
-    """The stamp of one environment. Methods raise ``StateError`` and ``ConfigDBError``."""
+class CountValidity:
+    """Records whether an environment's stored key counts are up to date with ConfigDB.
+
+    Methods may raise ``StateError`` and ``ConfigDBError``.
+    """
 
     store: TrackedNodeStore
     client: ConfigDBClient
 
     def is_current(self, now: datetime) -> bool:
-        """Return whether nothing has happened that the counts lack. Never true on a server without revisions."""
-        stamp, revision = self._load(), self.client.get_revision(self.store.environment_id)
-        if revision != stamp.revision:
+        """Return whether the stored counts are still valid. Always false if the server does not support revisions."""
+        marker, revision = self._load(), self.client.get_revision(self.store.environment_id)
+        if revision != marker.revision:
             return False
         rules = OverrideStorage.open(self.client, self.store.environment_id).read_rules().rules
-        return all(rule.is_expired(now) == rule.is_expired(stamp.counted_at) for rule in rules)
+        return all(rule.is_expired(now) == rule.is_expired(marker.counted_at) for rule in rules)
 
     def advance(self, run_id: str) -> None:
-        """Note that the counts include the writes of a run. Does nothing if anyone else has written."""
-        stamp = self._load()
-        revision = self.client.get_revision(self.store.environment_id, run_id, since=stamp.revision.last_write)
-        if revision and revision.own_writes and revision.writes == stamp.revision.writes + revision.own_writes:
-            self.save(revision, stamp.counted_at)
+        """Mark the counts as valid after a run's writes, unless someone else has also written to ConfigDB."""
+        marker = self._load()
+        revision = self.client.get_revision(self.store.environment_id, run_id, since=marker.revision.last_write)
+        if revision and revision.own_writes and revision.writes == marker.revision.writes + revision.own_writes:
+            self.save(revision, marker.counted_at)
 
     def discard_if_behind(self) -> None:
-        """Keep ``advance`` from vouching for earlier writes, which have the same run ID in the Python API."""
+        """Delete the validity marker if it does not match the current ConfigDB revision.
+
+        In the Python API, several operations share a run ID. Without this step, ``advance`` could treat the writes of
+        an earlier operation as already counted.
+        """
         if self.client.get_revision(self.store.environment_id) not in {None, self._load().revision}:
-            self.store.save_count_stamp(None)
+            self.store.save_validity_marker(None)
 
     def save(self, revision: Revision, counted_at: datetime) -> None:
-        """Note that the counts are true of ``revision``, with the rules that had expired at ``counted_at``."""
-        stamp = _Stamp(Revision(revision.writes, revision.last_write), counted_at)
-        self.store.save_count_stamp(compress_json(msgspec.to_builtins(stamp)))
+        """Mark the counts as valid for ``revision``.
 
-    def _load(self) -> _Stamp:
-        if body := self.store.load_count_stamp():
-            with suppress(msgspec.ValidationError, DamagedValueError):  # It is a cache, so it may be ignored.
-                return msgspec.convert(decompress_json(body), _Stamp)
-        return _Stamp()
+        ``counted_at`` is the time that was used to evaluate rule expiry.
+        """
+        marker = _ValidityMarker(Revision(revision.writes, revision.last_write), counted_at)
+        self.store.save_validity_marker(compress_json(msgspec.to_builtins(marker)))
+
+    def _load(self) -> _ValidityMarker:
+        if body := self.store.load_validity_marker():
+            with suppress(msgspec.ValidationError, DamagedValueError):  # A damaged marker only causes a recount.
+                return msgspec.convert(decompress_json(body), _ValidityMarker)
+        return _ValidityMarker()

@@ -1,9 +1,13 @@
-"""Tell which nodes must have the same states and the same plan, without reading them (U29, U34). No I/O.
+"""Identify equivalent nodes, which have the same override states and the same plan (U29, U34).
 
-Reading a node from ConfigDB is slow, and most nodes differ only in keys that nobody overrides. So whoever renders a
-node for the tracker also stores digests of all that its overrides depend on. While the ``count_validity`` is current, a
-list or a dry run reads one node of each group with the same digests, and lets it stand in for the others. Only digests
-are stored, so every result still comes from the one full computation.
+Reading a node from ConfigDB is slow, and most nodes differ only in keys that are not overridden. Whenever a node is
+rendered for the tracker, digests of all inputs to its overrides are therefore stored too. Nodes with the same digests
+are equivalent.
+
+While the digests are valid (see ``count_validity``), a listing or a dry run reads one node from each group and reuses
+its result for the whole group. The results themselves are not cached, so they always come from the same code.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -22,26 +26,33 @@ from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.states import InputDigest, TrackedNode
 
 _OPTION_KEYS = ((CONFIGURATION_KEY,), ("configuration_options",))
-"""Whether a service option is written depends on all of these keys."""
+"""The top-level keys that together determine whether a service option is written."""
 
 
 def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> frozenset[InputDigest]:
-    """Return the digests of a node whose rendering is stored, for the top-level keys to which it is restricted."""
+    """Return digests of the data that a node's overrides depend on.
+
+    The rendering must already be stored. If it is restricted to certain top-level keys, only those keys are covered.
+    """
     data, ledger = rendering.data, rendering.data.ledger
     entries: tuple[Rule | RawOverride | KeyDigest | CopiedValue, ...]
     entries = (*rendering.rules, *data.raw, *ledger.synced, *ledger.copied)
-    keys = _widen([*tracked_keys, *(entry.key for entry in entries), *(copy.input_key for copy in ledger.copied)])
+    keys = _expand_option_keys(
+        [*tracked_keys, *(entry.key for entry in entries), *(copy.input_key for copy in ledger.copied)]
+    )
     digests = [_digest_key(rendering, key) for key in keys if data.keys is None or key[0] in data.keys]
     return frozenset(map(intern_value, [_digest_node(data), *digests]))
 
 
-def is_described(node: TrackedNode, rule_keys: Iterable[KeyPath]) -> bool:
-    """Return whether a node has a digest for each key of its rules, and for each that is or was overridden."""
-    keys = _widen([*rule_keys, *(entry.key for entry in node.keys), *node.check.pending, *node.check.untracked])
+def has_input_digests(node: TrackedNode, rule_keys: Iterable[KeyPath]) -> bool:
+    """Return whether input digests are stored for ``rule_keys`` and for all keys that are tracked on a node."""
+    keys = _expand_option_keys(
+        [*rule_keys, *(entry.key for entry in node.keys), *node.check.pending, *node.check.untracked]
+    )
     return not node.check.is_missing and {(), *keys} <= {entry.key for entry in node.inputs}
 
 
-def _widen(keys: Collection[KeyPath]) -> set[KeyPath]:
+def _expand_option_keys(keys: Collection[KeyPath]) -> set[KeyPath]:
     plain_keys = {key for key in keys if key[0] != CONFIGURATION_KEY}
     return plain_keys if plain_keys.issuperset(keys) else plain_keys.union(_OPTION_KEYS)
 
@@ -61,7 +72,8 @@ def _digest_node(data: NodeData) -> InputDigest:
 def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
     data = rendering.data
     raw = [[entry.address, entry.hidden_by, entry.value] for entry in data.raw if entry.address.key == key[0]]
-    # What the watch has seen is in the node's check, and may be withdrawn without another rendering.
+    # Use the digests from the last sync. The watcher's observations are stored in `TrackedNode.check`, and can be
+    # discarded without the node being rendered again.
     synced = data.synced_digests
     synced_entries = sorted(entry for entry in synced if entry.key[0] == key[0] and is_overlapping(entry.key, key))
     may_equal_fuel = any(
@@ -70,12 +82,15 @@ def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
         if path[0] == key[0]
         for source in sources
     )
-    digest = compute_digest([_follow(data.values, key), _follow(data.rendered, key), raw, synced_entries])
+    digest = compute_digest([_follow_path(data.values, key), _follow_path(data.rendered, key), raw, synced_entries])
     return InputDigest(key, digest, may_equal_fuel)
 
 
-def _follow(documents: Documents, key: KeyPath) -> dict[str, Json]:
-    """Return, by data source, how much of a key's path exists, and the value there unless the rest is just missing."""
+def _follow_path(documents: Documents, key: KeyPath) -> dict[str, Json]:
+    """Follow a key path in each document, and return the depth and the value that were reached, by data source.
+
+    The value is omitted if it is a mapping that lacks the next segment, because its other keys are irrelevant.
+    """
     found: dict[str, Json] = {}
     for source, document in documents.items():
         depth, value = 0, document

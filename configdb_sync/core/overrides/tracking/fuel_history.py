@@ -1,4 +1,4 @@
-"""Read from Nailgun's history what Fuel has run on each node, and which deployments were complete (U34)."""
+"""Read Nailgun's history to find the tasks and complete deployments that have run on each node (U34)."""
 
 from __future__ import annotations
 
@@ -21,12 +21,18 @@ from configdb_sync.infrastructure.store.database import Database
 if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
 
-FindOwnTransaction: TypeAlias = Callable[[], tuple[int, Collection[str]] | None]
-"""If ``deploy`` has a batch open in Fuel, returns the newest transaction before its request, and the batch's nodes."""
+FindBatchTransaction: TypeAlias = Callable[[], tuple[int, Collection[str]] | None]
+"""A function that describes the unfinished batch that ``deploy`` has submitted to Fuel, or returns None.
+
+It returns the ID of the last transaction before the batch was submitted, and the batch's node IDs.
+"""
 
 _READY = "ready"
 _FIRST_TASK, _LAST_TASK = "pre_hiera_config", "update_hosts"
-"""The two ends of every node's graph. Fuel runs the first only if it runs everything: on a new or a forced node."""
+"""The first and last task in every node's deployment graph.
+
+Fuel runs the first task only when it runs all tasks, which happens on a new node or in a forced deployment.
+"""
 
 
 @dataclass(frozen=True)
@@ -36,10 +42,13 @@ class FuelHistory:
     nailgun: NailgunClient
     database: Database
     environment_id: int
-    find_own: FindOwnTransaction
+    find_batch_transaction: FindBatchTransaction
 
     def apply(self, stored_nodes: Mapping[str, TrackedNode]) -> Deployments:
-        """Return the keys after the transactions that have not been examined, without the nodes that Fuel has lost."""
+        """Return the tracked keys, updated with Fuel's new transactions.
+
+        Nodes that Fuel no longer lists are omitted.
+        """
         if not stored_nodes:
             return {}
         transactions = self.nailgun.list_transactions(self.environment_id)
@@ -49,7 +58,8 @@ class FuelHistory:
         for node_id, node in stored_nodes.items():
             if node.is_restored:
                 nodes[node_id] = transitions.discard_after_restore(node.keys, deployment_ids, next_id)
-        # The list of nodes is large, and no node is removed or reinstalled without a transaction.
+        # Nailgun's node list is large, so fetch it only when necessary. A node cannot be removed or reinstalled without
+        # a new transaction.
         entries = (entry for node in stored_nodes.values() for entry in node.keys)
         if any(entry.since != next_id or transitions.awaits_readiness(entry) for entry in entries):
             statuses = {node.uid: node.status for node in self.nailgun.list_nodes(self.environment_id)}
@@ -69,15 +79,18 @@ class FuelHistory:
         11           anything                                 nothing, and it is not read
         12           a successful ``fuel2 env redeploy``      ``completed_id``
         13           Deploy Changes, which skips most tasks   nothing
-        14           a running batch of ``deploy`` on node 4  ``batch_id`` and ``unsettled_id``
+        14           a running batch of ``deploy`` on node 4  ``batch_id`` and ``unresolved_id``
         ===========  =======================================  ==================================
         """
         next_id = get_next_id(transactions)
         deployments = [transaction for transaction in transactions if transaction.is_real_deployment]
-        own, own_node_ids = self._find_own_transaction(deployments)
-        # Even once our own transaction has ended, it is `deploy` that decides, after a look at the services.
-        unsettled_ids = [transaction.id for transaction in deployments if transaction.is_running or transaction is own]
-        histories = dict.fromkeys(nodes, NodeHistory(next_id, min(unsettled_ids, default=next_id)))
+        batch_transaction, batch_node_ids = self._find_own_transaction(deployments)
+        # A transaction started by `deploy` remains unresolved even after it has finished, until `deploy` has checked
+        # the services.
+        unresolved_ids = [
+            transaction.id for transaction in deployments if transaction.is_running or transaction is batch_transaction
+        ]
+        histories = dict.fromkeys(nodes, NodeHistory(next_id, min(unresolved_ids, default=next_id)))
         for node_id, task_ids in _fetch_task_ids(self.nailgun, deployments, nodes, next_id).items():
             histories[node_id] = histories[node_id]._replace(task_ids=task_ids)
 
@@ -85,10 +98,10 @@ class FuelHistory:
         stage_runs = StageRuns.load(self.database, self.environment_id) if first_ids else StageRuns(())
         for transaction in deployments:
             node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
-            if not node_ids or (transaction is own and not transaction.is_running):
+            if not node_ids or (transaction is batch_transaction and not transaction.is_running):
                 continue
-            if transaction is own:
-                for node_id in node_ids.intersection(own_node_ids):
+            if transaction is batch_transaction:
+                for node_id in node_ids.intersection(batch_node_ids):
                     histories[node_id] = histories[node_id]._replace(batch_id=transaction.id)
             elif transaction.is_running:
                 for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids):
@@ -99,18 +112,20 @@ class FuelHistory:
         return histories
 
     def _find_own_transaction(self, deployments: Sequence[Transaction]) -> tuple[Transaction | None, Collection[str]]:
-        """Return the transaction of the open batch of ``deploy``, if there is one, and that batch's nodes."""
-        if (request := self.find_own()) is None:
+        """Return the transaction and the node IDs of the unfinished ``deploy`` batch, if there is such a batch."""
+        if (batch := self.find_batch_transaction()) is None:
             return None, ()
-        # The journal's own ID will not do. It may be missing, and from Fuel 9.1 on it is that of a parent.
-        previous_id, node_ids = request
+        # The transaction ID in the rollout journal cannot be used. It may be missing, and in Fuel 9.1 and later it
+        # refers to a parent transaction.
+        previous_id, node_ids = batch
         return next((transaction for transaction in deployments if transaction.id > previous_id), None), node_ids
 
 
 def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | None) -> int:
-    """Return the first transaction whose tasks all run after a sync that has just ended.
+    """Return the ID of the first transaction that can deploy the values from a sync that has just finished.
 
-    Only the stage ``pre`` precedes ``globals``, so only it can count for the transaction that runs it.
+    This is normally the next transaction. For the ``pre`` stage it is the running transaction, because ``pre`` is the
+    only stage that runs before the ``globals`` task.
     """
     running_id = find_running_id(transactions) if stage is Stage.PRE else 0
     return running_id or get_next_id(transactions)
@@ -119,7 +134,7 @@ def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | Non
 def find_wiped_nodes(
     nailgun: NailgunClient, transactions: Sequence[Transaction], nodes: Mapping[str, TrackedNode]
 ) -> set[str]:
-    """Return the nodes whose files a transaction that has ended has rewritten since a sync last saw them."""
+    """Return the nodes whose Hiera files were rewritten by a finished transaction after their last sync."""
     first_ids = {node_id: first_id for node_id, node in nodes.items() if (first_id := node.first_unwatched_id)}
     wiped_ids: set[str] = set()
     for transaction in transactions:
@@ -131,13 +146,16 @@ def find_wiped_nodes(
 
 
 def _find_first_unexamined_ids(
-    nodes: Deployments, next_id: int, is_open: Callable[[KeyDeployment], bool]
+    nodes: Deployments, next_id: int, is_relevant: Callable[[KeyDeployment], bool]
 ) -> dict[str, int]:
-    """Return the first transaction that could change a key that ``is_open``, by ID of the nodes that have one."""
+    """Return the ID of the first transaction that must still be examined for each node.
+
+    Only keys that satisfy ``is_relevant`` are considered. Nodes without such keys are omitted.
+    """
     first_ids = {}
     for node_id, keys in nodes.items():
-        if open_keys := list(filter(is_open, keys)):
-            first_ids[node_id] = min(entry.since or next_id for entry in open_keys)
+        if relevant_keys := list(filter(is_relevant, keys)):
+            first_ids[node_id] = min(entry.since or next_id for entry in relevant_keys)
     return first_ids
 
 
@@ -149,7 +167,7 @@ def _fetch_task_ids(
     task_ids: dict[str, dict[str, int]] = defaultdict(dict)
     for transaction in deployments:
         node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
-        # A node's whole history has some hundred rows, and a few of them usually give the answer.
+        # A node's full task history has hundreds of rows. Query a few specific tasks first, which is usually enough.
         for tasks in (transitions.NOTED_TASKS, None):
             for run in nailgun.get_task_runs(transaction, node_ids, tasks) if node_ids else ():
                 if run.status != TaskStatus.SKIPPED:
@@ -159,7 +177,10 @@ def _fetch_task_ids(
 
 
 def _apply_node_statuses(nodes: Deployments, statuses: Mapping[str, str], next_id: int) -> dict[str, NodeKeys]:
-    """Drop the nodes that Nailgun no longer has. On one that is being installed again, no key is deployed."""
+    """Update the tracked keys from the node statuses in Nailgun.
+
+    Nodes that no longer exist are dropped. If a node is being reinstalled, its keys are marked as not deployed.
+    """
     remaining = {
         node_id: transitions.apply_readiness(keys, is_ready=statuses[node_id] == _READY)
         for node_id, keys in nodes.items()

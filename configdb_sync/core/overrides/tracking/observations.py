@@ -1,4 +1,8 @@
-"""What a sync found and left in a node's files for each key that is or was overridden (U34). Digests, never values."""
+"""Describe the overridden keys in a node's files before and after a sync (U34).
+
+A sync passes these *observations* to the deployment tracker. They cover both current and removed overrides, and contain
+only digests, never values.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +24,15 @@ from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTE
 
 
 class KeyObservation(NamedTuple):
-    """One key on one node.
+    """The result of a sync for one overridden key on one node.
 
     Attributes:
-        digest: As in ``KeyDeployment``.
+        digest: See ``KeyDeployment.digest``.
         changed_sources: The data sources in whose files the sync had to change the key.
-        options: The service options under the key, as the files should have them.
+        options: The service options under the key in the effective data.
         former_options: The service options under the key before the sync.
-        fuel_digest: The digest of Fuel's own value, if the files had just that before the sync, and still have it.
+        fuel_digest: The digest of the value from Fuel, if the files contained that value both before and after the
+            sync.
     """
 
     key: KeyPath
@@ -40,13 +45,15 @@ class KeyObservation(NamedTuple):
 
 
 class NodeObservation(NamedTuple):
-    """The keys of one node.
+    """The result of a sync for all overridden keys on one node.
 
     Attributes:
-        is_new: It has just been installed, so no task has read anything.
-        was_wiped: An earlier deployment may have rewritten its files, and no sync has followed. The tracker adds this.
-        inputs: The result of ``alike_nodes.digest_inputs`` after the sync, or nothing in any doubt.
-        restored_keys: Those ``keys`` that the sync had to write, although the last one had left the same override.
+        is_new: The node has just been installed, so no task has read its files yet.
+        was_wiped: An earlier deployment may have rewritten the files without a sync following it. The tracker sets this
+            field.
+        inputs: The result of ``equivalent_nodes.digest_inputs`` after the sync. Empty if the result is uncertain.
+        restored_keys: The keys that the sync had to write again, although their overrides had not changed since the
+            previous sync.
     """
 
     node_id: str
@@ -58,7 +65,7 @@ class NodeObservation(NamedTuple):
 
 
 class KeyTracker(Protocol):
-    """Receives the observations of syncs. Neither method raises ``ConfigDBSyncError``."""
+    """The interface through which a sync reports overridden keys. Its methods never raise ``ConfigDBSyncError``."""
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
@@ -66,15 +73,15 @@ class KeyTracker(Protocol):
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
     ) -> bool:
-        """Take note of the nodes whose files a sync has examined. ``checks`` is keyed by node ID.
+        """Store the results for the nodes that a sync has examined, and return whether they were stored.
 
-        ``is_complete`` means that the arguments reflect everything that the sync has written to ConfigDB. Returns
-        False if they could not be stored.
+        ``checks`` is keyed by node ID. ``is_complete`` is true if the arguments reflect all of the sync's writes to
+        ConfigDB.
         """
 
 
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:
-    """Return one digest for a node's keys. A sync may skip the node only if the tracker has the same."""
+    """Combine a node's key digests into one hash. A sync may skip the node only if the tracker's hash matches."""
     return hash_value([[*key, digest] for key, digest in sorted(digests.items())])
 
 
@@ -87,13 +94,19 @@ def observe_keys(
     *,
     list_edited_keys: Callable[[], Collection[KeyPath]] = tuple,
 ) -> tuple[KeyObservation, ...]:
-    """Compare the files that a sync has examined, before and after it, with each other and with the effective data.
+    """Return the result of a sync for each key that is or was overridden on a node.
 
-    ``unknown_keys`` are the top-level keys that are or were overridden in files that it could not examine.
-    ``list_edited_keys`` returns the keys whose own values come from an edit (U36). It is rarely called.
+    Args:
+        rendering: The node's rendering, whose effective data the files are compared with.
+        before, after: The contents of the examined files before and after the sync.
+        tracked_keys: The keys that are already tracked for the node.
+        unknown_keys: The top-level keys that are or were overridden in files that the sync could not examine.
+        list_edited_keys: A function that returns the keys whose base values come from a manual edit (U36). It is only
+            called when needed.
     """
     keys = {*rendering.digests, *tracked_keys}
-    # A file may have held an override that nothing here remembers, as after a restore or a move between environments.
+    # A file may have contained an untracked override, for example after a restore from a backup or after the node moved
+    # between environments.
     known_keys = {*keys, *(entry.key for entry in rendering.data.ledger.synced)}
     keys.update(key for key in known_keys - keys if _find_differing_sources(before, after, key))
     top_keys = {key[0] for key in known_keys}
@@ -103,15 +116,16 @@ def observe_keys(
             keys.update(key for key in other_keys if _find_differing_sources({source: document}, before, key))
     observations = []
     for key in sorted(keys):
-        # Earlier releases wrote options to nodes without the service. Taking those away leaves nothing to deploy.
+        # Earlier releases wrote options to nodes that lack the service. Removing these options does not require a
+        # deployment.
         if key[0] == CONFIGURATION_KEY and key[1:] and is_service_missing(key[1], rendering.data.missing_types):
             continue
         is_written = key[0] not in unknown_keys and not _find_differing_sources(after, rendering.effective, key)
         changed_sources = _find_differing_sources(before, after, key)
         fuel_digest = _digest_fuel_value(rendering, key) if is_written and not changed_sources else None
         if fuel_digest is not None and key not in tracked_keys:
-            doubtful_keys = (*_iter_formerly_overridden_keys(rendering.data, tracked_keys), *list_edited_keys())
-            if any(is_overlapping(key, other) for other in doubtful_keys):
+            uncertain_keys = (*_iter_formerly_overridden_keys(rendering.data, tracked_keys), *list_edited_keys())
+            if any(is_overlapping(key, other) for other in uncertain_keys):
                 fuel_digest = None
         observations.append(
             KeyObservation(
@@ -130,26 +144,30 @@ def observe_keys(
 def select_restored_keys(
     keys: Collection[KeyObservation], tracked_digests: Mapping[KeyPath, str]
 ) -> tuple[KeyObservation, ...]:
-    """Return ``NodeObservation.restored_keys``, given the digests that the last sync has left (U38)."""
+    """Return the keys that a sync had to write again although their overrides had not changed (U38).
+
+    ``tracked_digests`` contains the digests from the previous sync.
+    """
     written_keys = (entry for entry in keys if entry.changed_sources and entry.digest not in {NO_OVERRIDE, NOT_WRITTEN})
     return tuple(entry for entry in written_keys if tracked_digests.get(entry.key) == entry.digest)
 
 
 def _digest_fuel_value(rendering: Rendering, key: KeyPath) -> str | None:
-    """Return the digest of Fuel's own values of a key, or None if an override changes one of them.
+    """Return the digest of a key's base values, or None if an override changes any of them.
 
-    It does not depend on which files have the key. What a service's own file has for an option is not known here.
+    The digest does not depend on which files contain the key. The result is always None for service options, because
+    their base values are in the service's configuration file, which is not available here.
     """
-    own = rendering.data.values
-    if key[0] == CONFIGURATION_KEY or _find_differing_sources(rendering.effective, own, key):
+    base_values = rendering.data.values
+    if key[0] == CONFIGURATION_KEY or _find_differing_sources(rendering.effective, base_values, key):
         return None
-    values = (get_value(document, key) for document in own.values())
+    values = (get_value(document, key) for document in base_values.values())
     return compute_digest(sorted({compute_digest(value) for value in values if value is not ABSENT}))
 
 
 def _iter_formerly_overridden_keys(data: NodeData, tracked_keys: Collection[KeyPath]) -> Iterator[KeyPath]:
-    """Yield the keys that the node may run with the value of an earlier override, although the tracker cannot tell."""
-    # The ledger is in ConfigDB, and so outlives a lost state.
+    """Yield the keys for which the node may still be using an earlier override that is not tracked."""
+    # The ledger is stored in ConfigDB, so it is available even if the state database was lost.
     yield from (entry.key for entry in data.synced_digests if entry.key not in tracked_keys)
     yield from (copy.key for copy in data.ledger.plugin_copies)
     for copy in data.ledger.copied:
@@ -158,7 +176,7 @@ def _iter_formerly_overridden_keys(data: NodeData, tracked_keys: Collection[KeyP
 
 
 def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:
-    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``."""
+    """Return the data sources in ``documents`` whose value for ``key`` differs from ``other_documents``."""
     return frozenset(
         source
         for source, document in documents.items()
@@ -171,8 +189,9 @@ def _find_differing_sources(documents: Documents, other_documents: Documents, ke
 
 
 def _normalize(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
-    """Return a value without what is no reason to deploy a node.
+    """Normalize a value for comparison, ignoring differences that do not require a deployment.
 
-    That is the ``ensure: present`` that version 0.1.0 left out, and the empty mapping that hides a raw override.
+    Two things are ignored: ``ensure: present``, which release 0.1.0 did not write, and the empty ``configuration``
+    mapping that is used to hide a raw override.
     """
     return ABSENT if key == (CONFIGURATION_KEY,) and value == {} else strip_ensure_present(key, value)

@@ -1,7 +1,9 @@
-"""Decide whether a key is pending (U29, U34). This module does no I/O and reads no clock.
+"""Determine whether a key is pending, which means that it still has to be synced (U29, U34).
 
-Only ``find_pending_sources`` decides that. It compares what the files should hold with the digests of what was last
-seen in them, which ``digest_files`` computes for a sync or the watch.
+The decision is made only in ``find_pending_sources``. That function compares the effective data with digests of the
+last known file contents. A sync or the watcher computes these digests with ``digest_files``.
+
+This module performs no I/O and does not read the clock.
 """
 
 from __future__ import annotations
@@ -33,13 +35,14 @@ _SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for
 
 
 def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
-    """Return the data sources in which a key was not seen with its effective value.
+    """Return the data sources whose files are not known to contain a key's effective value.
 
-    The node's values in ConfigDB prove nothing about its files: they may have come from Nailgun or another tool.
+    The node's values in ConfigDB are not used as evidence of the file contents, because they may have come from Nailgun
+    or another tool.
     """
     seen = [entry for entry in rendering.data.ledger.synced if is_prefix(entry.key, key)]
     sources = {*rendering.targets.get(key, ()), *(entry.data_source for entry in seen if entry.key == key)}
-    # The key may have been seen as part of a larger override, such as a raw one that its rule has replaced.
+    # The key may have been synced as part of a larger override, such as a raw override that a rule has since replaced.
     confirmed_sources = {
         entry.data_source for entry in seen if entry == _digest_key(rendering.effective, entry.key, entry.data_source)
     }
@@ -47,7 +50,7 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
         source
         for source in sorted(sources)
         if source not in confirmed_sources
-        # Readers of ConfigDB must get the value too. On tuning-box, another tool's PUT drops the rendered blocks.
+        # ConfigDB must also return the value. On tuning-box, a PUT by another tool deletes the rendered blocks.
         or not is_json_equal(
             get_value(rendering.stored, (source, *key)), get_value(rendering.effective, (source, *key))
         )
@@ -55,14 +58,15 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
 
 
 def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
-    """Return the keys for which a sync has yet to write an override to a node's files, or remove one from them."""
+    """Return the keys whose overrides still have to be written to, or removed from, a node's files."""
     return frozenset(key for key, state in compute_key_states(rendering).items() if state is _PENDING)
 
 
 def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:
-    """Return what a node's files hold for the overridden keys, and for removed overrides until they are gone.
+    """Return digests of the values that a node's files contain for the overridden keys.
 
-    A data source that is neither in ``files`` nor in ``unread_sources`` has no file.
+    A removed override is included until its value is gone from the files. A data source that is in neither ``files``
+    nor ``unread_sources`` is assumed to have no file.
     """
     overridden = {(key, source) for key, sources in rendering.targets.items() for source in sources}
     digests = set()
@@ -88,9 +92,9 @@ def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[
 
 
 def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployment] = ()) -> dict[KeyPath, NodeState]:
-    """Return the state of each overridden key, and of each whose override is gone but may still be in use.
+    """Return the state of each overridden key, including removed overrides that may still be in use.
 
-    The latter is pending while the files have its old value, and then synced until the node is deployed.
+    A removed override is pending while the files still contain its value. It is then synced until the node is deployed.
     """
     undeployed = {entry.key: _SYNCED_STATES[entry.state] for entry in deployments if entry.state.is_outstanding}
     states = {}
@@ -106,7 +110,7 @@ def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployme
 def iter_key_states(
     rendering: Rendering, rule_set: RuleSet, deployments: Sequence[KeyDeployment]
 ) -> Iterator[KeyState]:
-    """Yield the result of ``compute_key_states`` with the files that it concerns."""
+    """Yield each key's state from ``compute_key_states``, together with the affected data sources."""
     data = rendering.data
     for key, state in compute_key_states(rendering, deployments).items():
         if state.state is State.PENDING:
@@ -117,7 +121,10 @@ def iter_key_states(
 
 
 def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
-    """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
+    """Return the data sources that a removed override applied to.
+
+    If no rule is found for the key, as for a raw override, return every data source that may have contained it.
+    """
     for rule in (*rule_set.rules, *rule_set.former_rules):
         if rule.key == key and rule.scope.matches(data.node):
             return find_target_sources(data, rule)

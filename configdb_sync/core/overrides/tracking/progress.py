@@ -28,8 +28,8 @@ def format_progress(states: Collection[NodeState]) -> str:
         parts.append(DeploymentState.RUNNING)
     elif deployments[DeploymentState.WAITING] and not counts[State.DEPLOYED]:
         parts.insert(1, DeploymentState.WAITING)
-    if doubtful_count := sum(node_state.may_be_shadowed for node_state in states):
-        parts.append(f"may be shadowed on {doubtful_count}")
+    if maybe_shadowed_count := sum(node_state.may_be_shadowed for node_state in states):
+        parts.append(f"may be shadowed on {maybe_shadowed_count}")
     return ", ".join(parts)
 
 
@@ -53,9 +53,12 @@ class KeyProgress(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class DeploymentSummary:
-    """An environment's tracked keys by node ID. ``unknown_reason`` says why they could not be brought up to date.
+    """The deployment state of an environment's overridden keys.
 
-    ``keys`` omits those that were pending at the last sync or watch, but ``progress`` counts them.
+    Attributes:
+        keys: The tracked keys by node ID, excluding keys that were pending at the last sync or watch cycle.
+        progress: The key counts, including pending keys.
+        unknown_reason: The reason why the states could not be refreshed, if any.
     """
 
     keys: Mapping[str, Sequence[KeyDeployment]]
@@ -63,7 +66,7 @@ class DeploymentSummary:
     unknown_reason: str | None = None
 
     def iter_keys(self) -> Iterator[tuple[str, KeyDeployment]]:
-        """Yield each node's ID with each of its keys."""
+        """Yield a ``(node ID, entry)`` pair for every tracked key."""
         return ((node_id, entry) for node_id, entries in self.keys.items() for entry in entries)
 
     def group_waiting(self) -> dict[KeyPath, dict[str, KeyDeployment]]:
@@ -75,7 +78,7 @@ class DeploymentSummary:
         return dict(sorted(groups.items()))
 
     def list_waiting_names(self) -> list[str]:
-        """Return the names of the waiting keys, with "(reverted)" if no node has an override of them."""
+        """Return the names of the keys that await deployment. Removed overrides have the suffix "(reverted)"."""
         return [
             format_key(key) + (" (reverted)" if all(entry.is_removed for entry in entries.values()) else "")
             for key, entries in self.group_waiting().items()

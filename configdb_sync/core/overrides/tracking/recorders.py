@@ -1,6 +1,7 @@
-"""How a sync and a change of the overrides report to the tracker (U34).
+"""Report the results of syncs and override changes to the deployment tracker (U34).
 
-Neither fails because tracking does. The stamp then stays behind, so that readers compute the states themselves.
+A tracking error never makes the sync or the change fail. Instead, the stored key counts are not marked as valid, and
+they are recomputed when they are next needed. See ``count_validity``.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.tracking.count_validity import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
@@ -44,7 +45,10 @@ def log_tracking_errors() -> Iterator[None]:
 
 
 class ChangedNode(NamedTuple):
-    """What a change has left on a node. ``is_tracked`` means that only the ``pending`` keys have another state."""
+    """The state of a node's keys after an override change.
+
+    ``is_tracked`` is true if the tracked state is still correct for all keys except the ``pending`` keys.
+    """
 
     pending: frozenset[KeyPath]
     inputs: frozenset[InputDigest]
@@ -65,15 +69,19 @@ class ChangedNode(NamedTuple):
 
 @dataclass
 class ChangeTracker:
-    """Has the changes of one holder of the lock show in the counts at once."""
+    """Updates the stored key counts as soon as overrides change.
+
+    An instance covers one hold of the environment lock.
+    """
 
     tracker: DeploymentTracker
     is_complete: bool | None = None
 
     def record(self, nodes: Mapping[str, ChangedNode], keys: Collection[str] | None, is_complete: bool) -> None:
-        """Store the nodes that were rendered for these top-level ``keys``, or for all.
+        """Store the pending keys and input digests of the nodes that were rendered.
 
-        ``is_complete`` means that the change has reached all of its nodes.
+        ``keys`` contains the top-level keys that were rendered, or is None for all keys. ``is_complete`` is true if
+        every affected node was rendered successfully.
         """
         was_complete, self.is_complete = self.is_complete is not False, False
         with log_tracking_errors():
@@ -82,21 +90,27 @@ class ChangeTracker:
             self.is_complete = was_complete and is_complete and all(node.is_tracked for node in nodes.values())
 
     @contextmanager
-    def vouch_for_writes(self, client: ConfigDBClient, run_id: str) -> Iterator[None]:
-        """Advance the stamp at the end, if something was recorded and that is all. Raises ``ConfigDBSyncError``."""
-        stamp = CountStamp(self.tracker.store, client)
-        stamp.discard_if_behind()
+    def keep_counts_valid(self, client: ConfigDBClient, run_id: str) -> Iterator[None]:
+        """Mark the key counts as valid at the end of the ``with`` block, if the block's changes were fully recorded.
+
+        Raises ``ConfigDBSyncError``.
+        """
+        validity = CountValidity(self.tracker.store, client)
+        validity.discard_if_behind()
         yield
         if self.is_complete:
             with log_tracking_errors():
-                stamp.advance(run_id)
+                validity.advance(run_id)
 
 
 @dataclass
 class SyncTracker:
-    """The ``KeyTracker`` of one sync. Its failures are only logged: the next sync finds the same differences again.
+    """The ``KeyTracker`` implementation for one sync.
 
-    ``nailgun`` should retry and be logged in already. Without its answer, the running deployment deploys no key.
+    Errors are only logged, because the next sync will find the same differences again.
+
+    The ``nailgun`` client should already be authenticated and should retry failed requests. If Nailgun does not
+    respond, the running deployment cannot mark any key as deployed.
     """
 
     tracker: DeploymentTracker
@@ -106,7 +120,7 @@ class SyncTracker:
     nailgun: NailgunClient | None
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
-        """Return the digest that each tracked key should have, by node ID. A sync begins with this."""
+        """Return the expected digest of each tracked key, by node ID. A sync calls this method first."""
         nodes: Deployments = {}
         with log_tracking_errors():
             if self.stage is Stage.PRE:
@@ -118,16 +132,16 @@ class SyncTracker:
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
     ) -> bool:
-        """Store what is new. Nailgun is contacted only if an observation is, or by the stage ``pre``."""
+        """Store the results of the sync. Nailgun is contacted only if a key has changed, or in the ``pre`` stage."""
         is_stored = False
         with log_tracking_errors():
             self.tracker.record_checks(checks)
             self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
             self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
             if is_complete:
-                CountStamp(self.tracker.store, self.client).advance(self.run_id)
+                CountValidity(self.tracker.store, self.client).advance(self.run_id)
             else:
-                self.tracker.store.save_count_stamp(None)
+                self.tracker.store.save_validity_marker(None)
             is_stored = True
         return is_stored  # noqa: RET504  # The context manager swallows errors.
 
@@ -135,24 +149,31 @@ class SyncTracker:
         is_first_stage = self.stage is Stage.PRE
         nodes = self.tracker.load() if observations or is_first_stage else {}
         watched = {node_id: node for node_id, node in nodes.items() if is_first_stage and node_id in seen_ids}
-        changed = [entry for entry in observations if entry.node_id in watched or self._is_news(entry, nodes)]
+        changed = [entry for entry in observations if entry.node_id in watched or self._has_changes(entry, nodes)]
         if changed or watched:
-            since, wiped_ids = self._ask_nailgun(watched)
+            since, wiped_ids = self._query_nailgun(watched)
             changed = [entry._replace(was_wiped=entry.node_id in wiped_ids) for entry in changed]
             self.tracker.record_sync(changed, self.stage, since, watched)
 
-    def _is_news(self, observation: NodeObservation, nodes: Mapping[str, TrackedNode]) -> bool:
+    def _has_changes(self, observation: NodeObservation, nodes: Mapping[str, TrackedNode]) -> bool:
         keys = nodes.get(observation.node_id, TrackedNode()).keys
-        # No transaction has the ID 0, so every key that the sync affects comes out different.
+        # Use 0, which is never a real transaction ID, so that every key that the sync affects compares as changed.
         return add_sync(keys, observation, self.stage, since=0) != keys
 
-    def _ask_nailgun(self, nodes: Mapping[str, TrackedNode]) -> tuple[int | None, Collection[str]]:
-        """Return the first transaction that can deploy what the sync wrote, and which of ``nodes`` may be wiped."""
+    def _query_nailgun(self, nodes: Mapping[str, TrackedNode]) -> tuple[int | None, Collection[str]]:
+        """Query Nailgun's deployment history.
+
+        Returns:
+            The ID of the first transaction that can deploy the synced values, or None if it is unknown, and the IDs of
+                the nodes whose files Fuel may have rewritten since their last sync.
+        """
         try:
             if self.nailgun is not None:
                 transactions = self.nailgun.list_transactions(self.tracker.environment_id)
                 wiped_ids = find_wiped_nodes(self.nailgun, transactions, nodes)
                 return find_first_usable_id(transactions, self.stage), wiped_ids
         except ConfigDBSyncError as error:
-            _LOG.warning("cannot read Nailgun's history, so only a later deployment can count for the keys: %s", error)
+            _LOG.warning(
+                "cannot read Nailgun's history, so only a later deployment can mark the keys as deployed: %s", error
+            )
         return None, nodes

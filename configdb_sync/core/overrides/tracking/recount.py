@@ -1,4 +1,4 @@
-"""Count the pending, synced and deployed keys: from what is stored while that is current, else anew (U29, U34)."""
+"""Count the pending, synced and deployed keys, and recompute the stored counts if they are outdated (U29, U34)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Protocol
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.tracking.count_validity import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
@@ -40,15 +40,16 @@ def count_keys(
     now: datetime,
     open_reader: Callable[[], StateReader],
 ) -> KeyProgress:
-    """Return the progress of an environment's keys, given the ``summary`` of a refresh that has just ended.
+    """Return the key counts of an environment. Raises ``ConfigDBSyncError``.
 
-    If the states have to be computed, they are stored for the next reader. Raises ``ConfigDBSyncError``.
+    ``summary`` must come from a tracker refresh that has just finished. If the stored counts are outdated, they are
+    recomputed and saved for the next caller.
     """
     if tracker.is_current(client, now):
         return summary.progress
 
-    # Both are read before the nodes, so that a write in between is noticed.
-    revision, tracker_stamp = client.get_revision(tracker.environment_id), tracker.store.read_stamp()
+    # Read the versions of ConfigDB and the tracker before reading the nodes, to detect concurrent writes.
+    revision, tracker_version = client.get_revision(tracker.environment_id), tracker.store.read_stamp()
     reader = open_reader()
     states, inputs = _compute_states(tracker, reader)
     counts = Counter(entry.state for entry in states)
@@ -56,12 +57,12 @@ def count_keys(
     progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
 
     # No lock is held, so a sync may have stored newer states meanwhile.
-    if revision is not None and tracker.store.read_stamp() == tracker_stamp:
+    if revision is not None and tracker.store.read_stamp() == tracker_version:
         with log_tracking_errors():
             tracker.record_states(states, reader.inventory.missing_ids)
             tracker.record_inputs(inputs)
             if tracker.summarize(summary.unknown_reason).progress == progress:
-                CountStamp(tracker.store, client).save(revision, reader.now)
+                CountValidity(tracker.store, client).save(revision, reader.now)
     return progress
 
 

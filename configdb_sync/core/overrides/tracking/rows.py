@@ -1,4 +1,7 @@
-"""What is stored about each node, and the numbers of keys that are stored beside it (U34). No I/O."""
+"""Convert tracked nodes to and from database rows, which also contain the key counts (U34).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +20,8 @@ _LOG = logging.getLogger(__name__)
 
 
 def encode_node(node: TrackedNode) -> TrackedRow | None:
-    """Return a node's row, or None if there is nothing to remember."""
-    if not node.keys and node.untried is None and node.check in {KeyCheck(), KeyCheck(is_missing=True)}:
+    """Return the database row for a node, or None if the node has no data worth storing."""
+    if not node.keys and node.unverified is None and node.check in {KeyCheck(), KeyCheck(is_missing=True)}:
         return None
     counts = Counter(entry.state for entry in node.synced_keys)
     counts[DeploymentState.UNKNOWN] += len(node.check.untracked)
@@ -37,7 +40,7 @@ def encode_node(node: TrackedNode) -> TrackedRow | None:
 
 
 def decode_node(bodies: Mapping[str, bytes], node_id: str) -> TrackedNode | None:
-    """Return one node, or None if its row is missing or damaged. To hold many at once, use ``decode_nodes``."""
+    """Decode one node, or return None if its row is missing or damaged. ``decode_nodes`` uses less memory per node."""
     if node_id not in bodies:
         return None
     try:
@@ -48,17 +51,17 @@ def decode_node(bodies: Mapping[str, bytes], node_id: str) -> TrackedNode | None
 
 
 def decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
-    """Return the nodes by ID, without those whose rows are damaged. Equal entries share their memory."""
+    """Decode all nodes by ID, skipping damaged rows. Equal entries are interned to save memory."""
     nodes = {}
     for node_id in bodies:
         if node := decode_node(bodies, node_id):
-            # Entries are shared one by one, because a single key with a value per node makes all the sets differ.
+            # Intern individual entries rather than whole sets, because one node-specific value makes every set unique.
             keys, inputs = tuple(map(intern_value, node.keys)), frozenset(map(intern_value, node.inputs))
             nodes[node_id] = replace(node, keys=keys, check=intern_value(node.check), inputs=inputs)
     return nodes
 
 
 def decode_keys(bodies: Mapping[str, bytes]) -> Deployments:
-    """Like ``decode_nodes``, but return only the keys of the nodes that have any, which is faster."""
+    """Return the tracked keys by node ID, omitting nodes without keys. This is faster than ``decode_nodes``."""
     nodes = ((node_id, decode_node(bodies, node_id)) for node_id in bodies)
     return {node_id: tuple(map(intern_value, node.keys)) for node_id, node in nodes if node and node.keys}

@@ -1,7 +1,8 @@
-"""Tell whether the plugin's stages have really run in one of Fuel's deployments (F10).
+"""Determine whether the plugin's stages actually ran during a Fuel deployment (F10).
 
-Nailgun's history cannot. Astute takes the result of whichever Puppet run on the master ends next, so a task can become
-``ready`` although its stage has never begun, or was killed. Each stage therefore notes its deployment with its run.
+Nailgun's history is not reliable for this. Astute uses the result of whichever Puppet run on the master finishes next,
+so it can mark a stage as successful even though the stage never started or was killed. Each stage therefore stores the
+deployment ID with its sync run.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
 
 _MAX_EXAMINED_DEPLOYMENTS = 3
-"""Tasks that are run by hand have no stages. Looking further back past them would slow down every status."""
+"""The number of recent deployments to search for one that included the stages.
+
+Deployments of manually selected tasks have no stages. Searching further back would slow down every status query.
+"""
 
 
 @dataclass(frozen=True)
@@ -40,8 +44,11 @@ class StageRuns:
     def list_absent(self, deployment_id: int) -> list[Stage]:
         """Return the stages that are known not to have run in a deployment.
 
-        Nothing is known unless a stage of an earlier deployment is stored: old runs are deleted, and stages may run on
-        another master. A stage that could not ask Nailgun counts for any deployment between its neighbors.
+        Old runs are deleted, and stages may run on another master. The result is therefore empty unless a stage from an
+        earlier deployment is stored.
+
+        A stage that could not query Nailgun has no deployment ID. It is attributed to every deployment between the
+        stages that were recorded before and after it.
         """
         earlier = [index for index, (_, run_id) in enumerate(self.runs) if run_id and run_id < deployment_id]
         if not earlier:
@@ -53,7 +60,11 @@ class StageRuns:
     def find_missed(
         self, nailgun: NailgunClient, transactions: Sequence[Transaction]
     ) -> tuple[int, list[Stage]] | None:
-        """Return the latest deployment with stages, and those that Fuel wrongly calls ready, if there are any."""
+        """Check the latest deployment that included stages for stages that Fuel wrongly marked as successful.
+
+        Returns:
+            The deployment ID and the stages that did not finish, or None if there are no such stages.
+        """
         deployments = [transaction for transaction in transactions if transaction.is_real_deployment]
         for deployment in reversed(deployments[-_MAX_EXAMINED_DEPLOYMENTS:]):
             absent = self.list_absent(deployment.id)
@@ -74,9 +85,9 @@ def _fetch_ready_stages(nailgun: NailgunClient, deployment: Transaction) -> Coll
 
 
 def describe_missed_stages(deployment_id: int, stages: Sequence[Stage]) -> str:
-    """Return what has happened, for a finding or an error."""
-    subject = f"the stage{'s' if stages[1:] else ''} {' and '.join(stage.value for stage in stages)}"
+    """Return the finding or error message for stages that Fuel marked as successful although they did not finish."""
+    subject = f"the {' and '.join(stage.value for stage in stages)} stage{'s' if stages[1:] else ''}"
     return (
-        f"Fuel reports success for {subject} of transaction {deployment_id}, but no such sync has ended, so its tasks"
-        " may have read files without the overrides"
+        f"Fuel reports success for {subject} of transaction {deployment_id}, but no matching sync has finished,"
+        " so Fuel tasks may have read files without the overrides"
     )

@@ -1,4 +1,8 @@
-"""The states of a key on a node, and what is remembered about each (U29, U34)."""
+"""The states of an overridden key on a node, and the data that is stored to track them (U29, U34).
+
+A *direct batch* is a rollout batch that writes service options to the configuration files without a Fuel deployment. An
+option's *original lines* are its lines in the configuration file before it was first overridden.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +21,10 @@ from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
 
 NO_OVERRIDE = ""
-"""The digest of a key whose override is gone from the files."""
+"""The placeholder digest for a key that has no override in the node's files."""
 
 NOT_WRITTEN = "?"
-"""The digest of a key that a sync could not read or write in some file. No deployment counts for it."""
+"""The placeholder digest for a key that a sync could not read or write. Such a key is never marked as deployed."""
 
 
 class State(StrEnum):
@@ -59,36 +63,41 @@ class DeploymentState(StrEnum):
 
 
 class OriginalLines(StrEnum):
-    """Where the lines are that a service's file had before a key was first overridden (U38).
+    """The location of the lines that a configuration file contained before an option was first overridden (U38).
 
-    This is known only from the key's first sync until a direct batch has passed, or until Fuel runs a task on the node.
+    The location is tracked from the key's first sync. Tracking stops when a rollout has successfully written the option
+    directly, or when Fuel runs a task on the node.
     """
 
     PRESERVED = "preserved"
-    """In the file, or put aside by the direct batch that is running."""
+    """The original lines are still in the file, or the running batch has saved a copy of them."""
     RESTORED = "restored"
-    """In the file again after a rollback. So removing the override leaves nothing to deploy."""
+    """A rollback has restored the original lines, so removing the override does not require a deployment."""
 
 
 class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Whether one key is deployed on one node, as ``transitions`` has decided.
+    """The deployment state of one overridden key on one node. The ``transitions`` module updates it.
 
     Attributes:
-        digest: What the last sync left in the files: one of ``Rendering.digests``, ``NO_OVERRIDE`` or ``NOT_WRITTEN``.
+        digest: Identifies the override that was in the files after the last sync. It is a value from
+            ``Rendering.digests``, ``NO_OVERRIDE`` or ``NOT_WRITTEN``.
         is_removed: The key's override was removed or has expired.
-        since: The first of Nailgun's transactions that follows the sync, and has not been examined. None until
-            Nailgun has been asked.
+        since: The ID of the first Nailgun transaction after the sync that has not been examined yet. None until Nailgun
+            has been queried.
         options: The service options under the key.
-        dropped_options: The service options that it no longer has, but that may still be in a service's file.
-        is_initial: It has options, and was synced for the node's first deployment, which has not ended (U38).
-        original_lines: None if Fuel or a rollout may have replaced them.
-        kept_options: The options whose original lines a direct batch has replaced, and left in a copy on the node. They
-            are forgotten when Fuel runs a task there, because it might have written other lines (U40).
-        former_digest: While the key is not deployed, the ``digest`` that last was.
-        read_digests: While the key is not deployed, the digests that Fuel's tasks may have read since.
-        fuel_digest: The digest of Fuel's own value, as long as the override has done nothing but repeat it (U40).
-        awaits_agent_tasks: A rollout has written its options, and the tasks that then restart Neutron's agents have
-            not run since (U37).
+        dropped_options: Service options that the key no longer sets, but that may still be in a configuration file.
+        is_initial: The key sets service options, and was synced during the node's first deployment, which has not
+            finished (U38).
+        original_lines: The location of the options' original lines, or None if Fuel or a rollout may have replaced the
+            lines.
+        kept_options: The options whose original lines a rollout has replaced and saved in a copy on the node. The set
+            is cleared when Fuel runs a task on the node, because the task might have written different values (U40).
+        former_digest: The digest that was last deployed. Only used while the key is not deployed.
+        read_digests: The digests that Fuel tasks may have read since the key was last deployed. Only used while the key
+            is not deployed.
+        fuel_digest: The digest of the value from Fuel. Only set if the override has always equaled that value (U40).
+        awaits_agent_tasks: A rollout has written the key's options, and the Fuel tasks that restart Neutron's agents in
+            response have not run yet (U37).
     """
 
     key: KeyPath
@@ -113,28 +122,32 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def used_digests(self) -> frozenset[str]:
-        """The digests with which the node's services may be running (U39)."""
+        """The digests of all override values that the node's services may currently be using (U39)."""
         return (self.read_digests if self.state.is_outstanding else frozenset()) | {self.deployed_digest}
 
     @property
-    def is_untried(self) -> bool:
+    def is_unverified(self) -> bool:
         """Whether Fuel's tasks may have read a change that no rollout has checked on the node (U42)."""
         is_change = self.digest not in {self.deployed_digest, NOT_WRITTEN} and not self.repeats_fuel
         return is_change and self.digest in self.read_digests
 
     @property
     def is_withdrawn(self) -> bool:
-        """Whether its override was rolled back and then removed, so that the node is as it was before."""
+        """Whether the override was rolled back and then removed, which leaves the node in its original state."""
         return self.original_lines is OriginalLines.RESTORED and self.digest == NO_OVERRIDE
 
     @property
     def repeats_fuel(self) -> bool:
-        """Whether the override has never changed the key, so that a node that is well already runs its value."""
+        """Whether the override has always equaled Fuel's value, so that a healthy node already uses the value."""
         return self.fuel_digest is not None
 
     @property
     def is_listed(self) -> bool:
-        """False for a removal about which Nailgun has never been asked. Without Nailgun, it would never end."""
+        """Whether the key is shown in listings.
+
+        A removed override is hidden until Nailgun has been queried. Without Nailgun, the removal could never be marked
+        as deployed and would be listed forever.
+        """
         return not self.is_removed or self.since is not None
 
 
@@ -146,7 +159,7 @@ Deployments: TypeAlias = Mapping[str, NodeKeys]
 
 
 class KeyChange(Protocol):
-    """A key that a batch of ``deploy`` brings to a node."""
+    """A changed key that a ``deploy`` batch deploys to a node."""
 
     @property
     def path(self) -> KeyPath:
@@ -154,19 +167,19 @@ class KeyChange(Protocol):
 
     @property
     def digest(self) -> str:
-        """Its override, as in ``KeyDeployment``."""
+        """The digest of the key's override. See ``KeyDeployment.digest``."""
 
     @property
     def options(self) -> frozenset[ServiceOption]:
-        """The service options under it."""
+        """The service options under the key."""
 
     @property
     def released_options(self) -> frozenset[ServiceOption]:
-        """The service options that it no longer overrides."""
+        """The service options that the key no longer overrides."""
 
     @property
     def option_types(self) -> frozenset[str]:
-        """The resource types of the options in configuration files that change with it."""
+        """The resource types of the configuration file options that this change affects."""
 
 
 @dataclass(frozen=True)
@@ -174,13 +187,13 @@ class NodeState:
     """The state of an override on one node.
 
     Attributes:
-        cause: What shadows or blocks the override, as a noun phrase.
-        winner: The more specific rule or raw override that shadows it, if any.
-        deployment: For a synced override, why it does not count as deployed.
-        may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
-        equals_fuel: It changes nothing, because Fuel's own value is the same (U36).
-        hides_list_change: It replaces a whole list that Fuel has changed since.
-        has_failed: It is blocked because its value has failed a rollout's check (U39).
+        cause: A noun phrase that describes what shadows or blocks the override.
+        winner: The more specific rule or raw override that shadows this override, if any.
+        deployment: For a synced override, the reason why it is not considered deployed.
+        may_be_shadowed: The override appears to take effect, but an unread part of the hierarchy may hide it (U33).
+        equals_fuel: The override changes nothing, because the value from Fuel is the same (U36).
+        hides_list_change: The override replaces an entire list that Fuel has since changed.
+        has_failed: The override is blocked because its value failed a rollout check (U39).
     """
 
     state: State
@@ -202,7 +215,7 @@ class NodeState:
 
     @property
     def is_problem(self) -> bool:
-        """Whether the override is blocked or shadowed, unless a more specific one wins, which is normal."""
+        """Whether the override is blocked or shadowed. Being shadowed by a more specific override is not a problem."""
         return self.state in {State.BLOCKED, State.SHADOWED} and self.winner is None
 
 
@@ -210,7 +223,7 @@ class KeyState(NamedTuple):
     """The state of a key on a node.
 
     Attributes:
-        data_sources: The files that hold its override or, if it is pending, those that wait for a sync.
+        data_sources: The data sources that contain the override. For a pending key, the sources that need a sync.
         deployment: As in ``NodeState``.
         is_removed: The key's override was removed or has expired.
     """
@@ -224,13 +237,16 @@ class KeyState(NamedTuple):
 
 
 class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What the last sync, watch or change found on a node. The metrics and the ``post`` stage count from this.
+    """The key states that the last sync, watch cycle or override change found on a node.
+
+    The key counts in the metrics and in the ``post`` stage are based on this data.
 
     Attributes:
         pending: The keys that were pending.
-        untracked: The synced keys whose sync this master has not recorded.
-        seen: Replaces ``Ledger.synced`` if the watch, which does not write to ConfigDB, saw something else.
-        is_missing: The last full sync did not find the node, so none of its keys count.
+        untracked: The synced keys whose sync was not recorded by this master.
+        seen: The digests that the watcher found in the files, if they differ from ``Ledger.synced``. They are stored
+            here because the watcher does not write to ConfigDB.
+        is_missing: The last full sync did not find the node, so its keys are excluded from the counts.
     """
 
     pending: frozenset[KeyPath] = frozenset()
@@ -240,9 +256,9 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
-    """Return the overridden options that a node's files still have on their original lines (U40)."""
+    """Return the overridden options that still have their original values in a node's configuration files (U40)."""
     counts = Counter(option for entry in keys for option in entry.options | entry.dropped_options)
-    # The lines of an option under two keys may be those of the other one.
+    # Exclude an option that two keys set, because the other key may already have changed its value in the file.
     return frozenset(
         option
         for entry in keys
@@ -252,14 +268,15 @@ def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
 
 
 def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
-    """Return the options whose original lines a node has in a copy, and may go back to (U40)."""
+    """Return the options that can be reverted from a saved copy of their original lines on the node (U40)."""
     return frozenset(option for entry in keys for option in entry.kept_options)
 
 
 class InputDigest(NamedTuple):
-    """A digest of the inputs of a key's overrides. The empty key holds the shared inputs. See ``equivalent_nodes``.
+    """A digest of the data that a key's overrides depend on. See ``equivalent_nodes``.
 
-    ``may_equal_fuel`` means that the result also depends on whether the node's own value comes from an edit (U36).
+    An entry with an empty key covers the data that all keys depend on. ``may_equal_fuel`` is true if the override's
+    state also depends on whether the base value comes from a manual edit (U36).
     """
 
     key: KeyPath
@@ -267,13 +284,13 @@ class InputDigest(NamedTuple):
     may_equal_fuel: bool = False
 
 
-class UntriedKey(msgspec.Struct, frozen=True):
-    """A change of a key that a stage has given to a deployed node without a rollout (U42).
+class UnverifiedKey(msgspec.Struct, frozen=True):
+    """A changed key that a stage wrote to an already deployed node, and that no rollout has verified (U42).
 
     Attributes:
-        digest: As in ``KeyDeployment``.
-        programs: The programs that may read it, or None if that is unknown.
-        is_new: No check has passed since the node got it.
+        digest: See ``KeyDeployment.digest``.
+        programs: The programs that may read the key, or None if they are unknown.
+        is_new: No health check has passed since the node received the change.
     """
 
     key: KeyPath
@@ -282,28 +299,31 @@ class UntriedKey(msgspec.Struct, frozen=True):
     is_new: bool = True
 
 
-class UntriedChange(msgspec.Struct, frozen=True):
-    """What is needed to find out whether untried keys have harmed a node (U42).
+class UnverifiedChange(msgspec.Struct, frozen=True):
+    """The data that is needed to detect whether changes made outside a rollout have harmed a node (U42).
 
     Attributes:
-        daemons: The health items of the keys' readers before Fuel's tasks, each with its mark, such as a process ID.
+        daemons: The daemons that may read the keys, as recorded before the Fuel tasks ran. Each daemon's health item
+            name maps to an identifying mark, such as a process ID.
         is_checked: The daemons have been checked since Fuel's last deployment.
     """
 
-    keys: tuple[UntriedKey, ...]
+    keys: tuple[UnverifiedKey, ...]
     daemons: Mapping[str, str]
     is_checked: bool = False
 
 
 class TrackedNode(msgspec.Struct, frozen=True):
-    """What is remembered about a node.
+    """The deployment tracking data that is stored for one node.
 
     Attributes:
-        is_restored: It comes from a backup, and lacks the syncs since.
-        unwatched_id: The first transaction after which no sync is known to have seen the node's files.
-        inputs: Like ``check``, they are true only while the ``count_validity`` is current.
-        is_new: Fuel's latest deployment is the node's first.
-        untried: What Fuel has given to it since its last batch of ``deploy``, if anything.
+        is_restored: The data was restored from a backup, so it does not reflect later syncs.
+        unwatched_id: The ID of the first transaction that may have changed the node's files since a sync last read
+            them.
+        inputs: The digests that identify equivalent nodes. Like ``check``, they are only reliable while the key counts
+            are valid (see ``count_validity``).
+        is_new: Fuel's latest deployment is the node's first deployment.
+        unverified: The unverified changes that Fuel has deployed to the node since its last ``deploy`` batch, if any.
     """
 
     keys: NodeKeys = ()
@@ -312,21 +332,24 @@ class TrackedNode(msgspec.Struct, frozen=True):
     unwatched_id: int | None = None
     inputs: frozenset[InputDigest] = frozenset()
     is_new: bool = False
-    untried: UntriedChange | None = None
+    unverified: UnverifiedChange | None = None
 
     @property
     def first_unwatched_id(self) -> int | None:
-        """``unwatched_id``, or the best substitute after a sync without Nailgun or by an earlier release."""
+        """``unwatched_id``, or an estimate if it is missing.
+
+        The ID is missing if the last sync ran without Nailgun or was performed by an earlier release.
+        """
         return self.unwatched_id or min((entry.since for entry in self.keys if entry.since), default=None)
 
     @property
     def listed_keys(self) -> NodeKeys:
-        """The keys that lists and the status page show."""
+        """The keys that are shown in listings and on the status page."""
         return tuple(entry for entry in self.keys if entry.is_listed)
 
     @property
     def synced_keys(self) -> NodeKeys:
-        """The listed keys whose tracked value is the one that the files should have."""
+        """The ``listed_keys`` whose tracked value is up to date, which excludes pending and untracked keys."""
         outdated_keys = self.check.pending | self.check.untracked
         keys = () if self.check.is_missing else self.listed_keys
         return tuple(entry for entry in keys if entry.key not in outdated_keys)

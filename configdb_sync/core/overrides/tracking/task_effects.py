@@ -1,4 +1,4 @@
-"""What some of Fuel's tasks do to a key or a service option that is already deployed (U34, U37). No I/O."""
+"""The Fuel tasks that can affect keys or service options that are already deployed (U34, U37)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from configdb_sync.core.overrides.service_options import (
 )
 
 AGENT_TASKS = ("openstack-network-agents-l3", "primary-openstack-network-agents-l3")
-"""From Fuel 9.2 on, the agents' tasks restart them if ``neutron.conf`` has changed since those tasks last ran."""
+"""In Fuel 9.2 and later, these tasks restart Neutron's agents if ``neutron.conf`` has changed since they last ran."""
 
 REWRITING_TASKS = (
     *("upload_configuration", "upload_node_configuration", "copy_cluster_configuration"),

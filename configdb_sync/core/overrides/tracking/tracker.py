@@ -1,4 +1,4 @@
-"""The tracked keys of an environment: report an event to them, or ask about them (U34)."""
+"""Record and query the deployment state of an environment's overridden keys (U34)."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
-from configdb_sync.core.overrides.tracking.count_validity import CountStamp
-from configdb_sync.core.overrides.tracking.fuel_history import FindOwnTransaction, FuelHistory
+from configdb_sync.core.overrides.tracking.count_validity import CountValidity
+from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.rows import decode_keys, decode_node, decode_nodes, encode_node
@@ -32,7 +32,7 @@ from configdb_sync.core.overrides.tracking.states import (
     OriginalLines,
     State,
     TrackedNode,
-    UntriedChange,
+    UnverifiedChange,
 )
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
@@ -43,15 +43,15 @@ if TYPE_CHECKING:
 
 
 BatchKeys: TypeAlias = Mapping[str, Collection[KeyChange]]
-"""The keys of a batch of ``deploy``, by node ID."""
+"""The changed keys in a ``deploy`` batch, by node ID."""
 
 
 @dataclass(frozen=True)
 class DeploymentTracker:
     """Tracks which of an environment's overridden keys are deployed.
 
-    Methods raise ``StateError``, and those with a ``nailgun`` argument also the errors of its client. None of them
-    needs the environment's lock.
+    All methods may raise ``StateError``. Methods with a ``nailgun`` argument may also raise Nailgun client errors. The
+    environment lock is not required.
     """
 
     database: Database
@@ -59,11 +59,11 @@ class DeploymentTracker:
 
     @property
     def store(self) -> TrackedNodeStore:
-        """The environment's rows."""
+        """The database store for the environment's tracked nodes."""
         return TrackedNodeStore(self.database, self.environment_id)
 
     def load(self) -> dict[str, TrackedNode]:
-        """Return the nodes by ID, as of the last refresh. A damaged row counts as missing, so a sync replaces it."""
+        """Return the nodes by ID, as of the last refresh. Damaged rows are skipped, and the next sync replaces them."""
         return decode_nodes(self.store.load())
 
     def list_keys(self) -> Deployments:
@@ -71,11 +71,14 @@ class DeploymentTracker:
         return decode_keys(self.store.load())
 
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
-        """Return whether what is stored still describes ConfigDB. See ``count_validity``. Raises ``ConfigDBError``."""
-        return CountStamp(self.store, client).is_current(now)
+        """Return whether the stored key states still match ConfigDB.
+
+        See ``count_validity``. Raises ``ConfigDBError``.
+        """
+        return CountValidity(self.store, client).is_current(now)
 
     def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:
-        """Return the synced keys as of the last refresh, and the numbers that the metrics have too."""
+        """Return the synced keys as of the last refresh, with the same key counts that the metrics report."""
         removed_ids, counts = RemovedNodeStore(self.database, self.environment_id).load(), self.store.count_keys()
         nodes = {node_id: node for node_id, node in self.load().items() if node_id not in removed_ids}
         return DeploymentSummary(
@@ -85,17 +88,17 @@ class DeploymentTracker:
         )
 
     def record_checks(self, checks: Mapping[str, KeyCheck]) -> None:
-        """Store what a sync or the watch has found on these nodes."""
+        """Store the key states that a sync or the watcher found, by node ID."""
         self._update_checks(checks, lambda node_id, _: checks[node_id])
 
     def record_seen(self, seen_by_node: Mapping[str, frozenset[KeyDigest] | None]) -> None:
-        """Store what the watch saw in the files of these nodes. See ``KeyCheck.seen``."""
+        """Store the digests that the watcher found in the nodes' files. See ``KeyCheck.seen``."""
         self._update_checks(seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id]))
 
     def record_pending(
         self, pending_by_node: Mapping[str, frozenset[KeyPath]], top_level_keys: Collection[str] | None
     ) -> None:
-        """Store the pending keys after a change of the overrides, which affected only ``top_level_keys`` if given."""
+        """Store the pending keys after an override change. If ``top_level_keys`` is given, other keys are unchanged."""
 
         def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
             old, pending = node.check, pending_by_node[node_id]
@@ -107,7 +110,10 @@ class DeploymentTracker:
     def record_inputs(
         self, inputs: Mapping[str, frozenset[InputDigest]], top_level_keys: Collection[str] | None = None
     ) -> None:
-        """Store the digests of nodes that have a row. They replace all, or only those under ``top_level_keys``."""
+        """Store the input digests of nodes that are already tracked. See ``equivalent_nodes``.
+
+        If ``top_level_keys`` is given, the stored digests for other keys are kept.
+        """
 
         def update(node_id: str, node: TrackedNode) -> TrackedNode:
             old_entries = () if top_level_keys is None else node.inputs
@@ -126,7 +132,7 @@ class DeploymentTracker:
             entries = states_by_node[node_id]
             pending = frozenset(entry.key for entry in entries if entry.state is State.PENDING)
             unknown = frozenset(entry.key for entry in entries if entry.deployment is DeploymentState.UNKNOWN)
-            # These already count as synced, with their deployment unknown.
+            # These keys are already counted as synced with an unknown deployment state.
             counted = {entry.key for entry in node.listed_keys if entry.state is DeploymentState.UNKNOWN}
             return replace(node.check, pending=pending, untracked=unknown - counted, is_missing=node_id in missing_ids)
 
@@ -139,26 +145,27 @@ class DeploymentTracker:
         since: int | None,
         unchanged_ids: Collection[str] = (),
     ) -> None:
-        """Store what a sync has left in the files. See ``transitions.add_sync`` for ``since``.
+        """Record the overrides that are in the nodes' files after a sync.
 
-        ``unchanged_ids`` are the nodes whose files it has found as the last sync left them.
+        ``unchanged_ids`` lists the nodes whose files have not changed since the previous sync. See
+        ``transitions.add_sync`` for ``since``.
         """
         by_node = {observation.node_id: observation for observation in observations}
-        # The stage `pre` follows the rewrite of its own transaction.
+        # The `pre` stage runs after the current transaction has rewritten the files, so skip that transaction.
         unwatched_id = since and since + (stage is Stage.PRE)
 
         def add_sync(node_id: str, node: TrackedNode) -> TrackedNode:
             keys, is_new = node.keys, node.is_new and stage is not Stage.PRE
             if observation := by_node.get(node_id):
                 keys = transitions.add_sync(node.keys, observation, stage, since)
-                keys = transitions.note_found_keys(node.keys, keys, observation)
+                keys = transitions.mark_found_keys_as_read(node.keys, keys, observation)
                 is_new |= observation.is_new
             return replace(node, keys=keys, is_new=is_new, unwatched_id=unwatched_id or node.first_unwatched_id)
 
         self._update_nodes({*by_node, *unchanged_ids}, add_sync)
 
     def select_covered(self, changes: BatchKeys, transaction_id: int) -> BatchKeys:
-        """Return a batch's keys without those that were synced again after its transaction had begun."""
+        """Return a batch's keys, excluding any keys that were synced again after the batch's transaction started."""
         tracked, covered = self.list_keys(), {}
         for node_id, keys in changes.items():
             late_paths = {entry.key for entry in tracked.get(node_id, ()) if (entry.since or 0) > transaction_id}
@@ -166,9 +173,12 @@ class DeploymentTracker:
         return covered
 
     def record_batch(self, changes: BatchKeys, transaction_id: int, unread: Mapping[str, Collection[str]]) -> None:
-        """Store a transaction of ``deploy``, which has succeeded for ``changes``. A node that has failed has none.
+        """Record the result of a Fuel transaction that ``deploy`` started.
 
-        ``unread`` has, by node ID, the resource types whose options a service has yet to read.
+        Args:
+            changes: The successfully deployed keys, by node ID. The entry for a failed node is empty.
+            transaction_id: The Nailgun transaction ID.
+            unread: The resource types whose new option values a service has not read yet, by node ID.
         """
         self._update(
             changes,
@@ -178,43 +188,52 @@ class DeploymentTracker:
         )
 
     def record_options(self, changes: BatchKeys, unread: Mapping[str, Collection[str]]) -> None:
-        """Store that a batch's options were seen in the files of healthy nodes. See ``record_batch``."""
+        """Record that a batch's options were verified in the files of healthy nodes. See ``record_batch``."""
         self._update(
             changes, lambda node_id, keys: transitions.apply_options(keys, changes[node_id], unread.get(node_id, ()))
         )
 
-    def record_settled(self, changes: BatchKeys) -> None:
-        """Store that the daemons were seen to run with a batch's options, although nothing was written."""
+    def record_already_deployed(self, changes: BatchKeys) -> None:
+        """Mark a batch's options as deployed because the daemons already use them, although nothing was written."""
         self._update(changes, lambda node_id, keys: transitions.mark_deployed(keys, changes[node_id]))
 
     def record_written(self, changes: BatchKeys) -> None:
-        """Store that a direct batch will not be rolled back, so that its original lines are now only in copies."""
-        self._update(changes, lambda node_id, keys: transitions.note_written(keys, changes[node_id]))
+        """Record that a batch's directly written options will not be rolled back.
+
+        The options' original lines now exist only in the saved copies on the nodes.
+        """
+        self._update(changes, lambda node_id, keys: transitions.mark_options_written(keys, changes[node_id]))
 
     def record_lines(self, changes: BatchKeys, location: OriginalLines) -> None:
-        """Store where the original lines of a batch's keys are now, for the keys of which that was known."""
+        """Record the new location of the original option lines for a batch's keys. See ``OriginalLines``.
+
+        Keys whose original lines are not being tracked are left unchanged.
+        """
         self._update(changes, lambda node_id, keys: transitions.move_original_lines(keys, changes[node_id], location))
 
     def pop_new_nodes(self) -> list[str]:
-        """Return the nodes with options that were synced for their first deployment, and note that it is over."""
+        """Return the nodes that received service options during their first deployment.
+
+        The ``is_initial`` flag of their keys is cleared, so each node is returned only once.
+        """
         node_ids = [node_id for node_id, keys in self.list_keys().items() if any(entry.is_initial for entry in keys)]
         self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
         return node_ids
 
     def list_new_ids(self) -> list[str]:
-        """Return the nodes that Fuel's latest deployment has installed, as far as they have overrides."""
+        """Return the IDs of the nodes that have overrides and were installed by Fuel's latest deployment."""
         return [node_id for node_id, node in self.load().items() if node.is_new]
 
-    def list_untried(self) -> dict[str, UntriedChange]:
-        """Return the changes that Fuel has given to deployed nodes without a rollout, by node ID (U42)."""
-        return {node_id: node.untried for node_id, node in self.load().items() if node.untried}
+    def list_unverified(self) -> dict[str, UnverifiedChange]:
+        """Return the changes that Fuel applied to already deployed nodes outside of a rollout, by node ID (U42)."""
+        return {node_id: node.unverified for node_id, node in self.load().items() if node.unverified}
 
-    def record_untried(self, changes: Mapping[str, UntriedChange | None]) -> None:
-        """Store the untried changes of some nodes, by node ID. None removes a node's entry."""
-        self._update_if_changed(changes, lambda node_id, node: replace(node, untried=changes[node_id]))
+    def record_unverified(self, changes: Mapping[str, UnverifiedChange | None]) -> None:
+        """Store the changes that no rollout has verified, by node ID. None removes a node's entry."""
+        self._update_if_changed(changes, lambda node_id, node: replace(node, unverified=changes[node_id]))
 
     def mark_undeployed(self, lost: Collection[tuple[str, KeyPath, str]]) -> None:
-        """Note that nodes no longer use some overrides, each given as node ID, key and ``KeyDeployment.digest``."""
+        """Mark overrides as no longer deployed. ``lost`` contains ``(node ID, key, KeyDeployment.digest)`` tuples."""
         self._update(
             {node_id for node_id, _, _ in lost},
             lambda node_id, keys: tuple(
@@ -224,7 +243,7 @@ class DeploymentTracker:
         )
 
     def mark_unknown(self) -> None:
-        """Note that a refresh was impossible, so that Fuel may have deployed any key that was waiting."""
+        """Mark all undeployed keys as unknown after a failed refresh, because Fuel may have deployed them."""
         self._update(
             self.list_keys(),
             lambda _, keys: tuple(
@@ -233,15 +252,15 @@ class DeploymentTracker:
         )
 
     def mark_restored(self) -> None:
-        """Note that the rows come from a backup."""
-        self.store.save_count_stamp(None)
+        """Mark all tracked nodes as restored from a backup."""
+        self.store.save_validity_marker(None)
         self._update_nodes(self.store.load(), _mark_restored)
 
-    def refresh(self, nailgun: NailgunClient, find_own: FindOwnTransaction) -> None:
-        """Apply Fuel's new transactions, and store the keys. A node that Nailgun no longer lists is removed."""
+    def refresh(self, nailgun: NailgunClient, find_batch_transaction: FindBatchTransaction) -> None:
+        """Update the stored keys from Fuel's new transactions, and remove nodes that Nailgun no longer lists."""
         bodies = self.store.load()
         stored = decode_nodes(bodies)
-        current_keys = FuelHistory(nailgun, self.database, self.environment_id, find_own).apply(stored)
+        current_keys = FuelHistory(nailgun, self.database, self.environment_id, find_batch_transaction).apply(stored)
         rows: dict[str, TrackedRow | None] = dict.fromkeys(bodies)
         for node_id, node in stored.items():
             if node_id in current_keys:
@@ -256,9 +275,9 @@ class DeploymentTracker:
                 }
             )
 
-    def fetch_current_keys(self, nailgun: NailgunClient, find_own: FindOwnTransaction) -> Deployments:
-        """Like ``refresh``, but return the keys instead."""
-        return FuelHistory(nailgun, self.database, self.environment_id, find_own).apply(self.load())
+    def fetch_current_keys(self, nailgun: NailgunClient, find_batch_transaction: FindBatchTransaction) -> Deployments:
+        """Like ``refresh``, but return the updated keys instead of storing them."""
+        return FuelHistory(nailgun, self.database, self.environment_id, find_batch_transaction).apply(self.load())
 
     def _update_checks(self, node_ids: Collection[str], build: Callable[[str, TrackedNode], KeyCheck]) -> None:
         self._update_if_changed(node_ids, lambda node_id, node: replace(node, check=build(node_id, node)))
@@ -288,11 +307,14 @@ def predict_sync(keys: NodeKeys, rendering: Rendering, list_edited_keys: Callabl
 
 
 def _iter_nodes(bodies: Mapping[str, bytes], node_ids: Iterable[str]) -> Iterator[tuple[str, TrackedNode]]:
-    """Decode one node at a time, so that no others are in memory. A node without a usable row is empty."""
+    """Decode the nodes one at a time to save memory. A missing or damaged row yields an empty node."""
     for node_id in node_ids:
         yield node_id, decode_node(bodies, node_id) or TrackedNode()
 
 
 def _mark_restored(_node_id: str, node: TrackedNode) -> TrackedNode:
-    """Return a row from a backup. An override that repeated Fuel's value then may have had another one since."""
+    """Return a node that is marked as restored from a backup.
+
+    ``fuel_digest`` is cleared, because an override that equaled Fuel's value may have changed after the backup.
+    """
     return TrackedNode(tuple(replace(entry, fuel_digest=None) for entry in node.keys), is_restored=True)

@@ -1,7 +1,13 @@
-"""The arrows of the package's diagram: what each event does to a node's keys (U34). This module does no I/O.
+"""The state transitions of a node's overridden keys (U34, U39, F8).
 
-``add_sync`` is a sync, ``apply_history`` is what Fuel has run since, and ``apply_batch`` and ``apply_options`` are the
-two kinds of batch of ``deploy``. Every way back from deployed leads through ``reset_key``.
+The package docstring contains the state diagram. Each kind of event has a function:
+
+- ``add_sync`` handles a sync.
+- ``apply_history`` handles the transactions that Fuel has run since the sync.
+- ``apply_batch`` handles a ``deploy`` batch that ran Fuel tasks.
+- ``apply_options`` handles a ``deploy`` batch that wrote service options directly.
+
+A key leaves the deployed state only through ``reset_key``. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -33,25 +39,29 @@ from configdb_sync.core.overrides.tracking.task_effects import (
 )
 
 NOTED_TASKS = (OPTIONS_TASK, *AGENT_TASKS)
-"""The tasks that ``NodeHistory.task_ids`` never omits. Nearly every deployment runs the first on every node."""
+"""The tasks whose runs are always recorded in ``NodeHistory.task_ids``.
+
+Nearly every deployment runs ``OPTIONS_TASK`` on every node.
+"""
 
 
 class NodeHistory(NamedTuple):
-    """What Nailgun has done on one node, as transaction IDs. 0 means that there is no such transaction.
+    """The IDs of the Nailgun transactions that are relevant to one node. 0 means that there is no such transaction.
 
     Attributes:
-        next_id: No transaction has this ID yet, or a higher one.
-        unsettled_id: The first that is running, or whose result ``deploy`` has yet to check. Else ``next_id``.
-        completed_id: The last one that deployed the node completely, apart from those of ``deploy``.
-        running_id: One that is deploying the node completely now.
-        batch_id: The transaction of ``deploy`` that is running on the node now.
-        task_ids: The last transaction that has run a task on the node, or is about to, by the task's name. If a
-            transaction has run one of the ``NOTED_TASKS``, its other tasks are omitted. This is filled only for a node
-            with a key that ``depends_on_tasks``.
+        next_id: An ID that is higher than the ID of every existing transaction.
+        unresolved_id: The first transaction that is running, or whose result ``deploy`` has not checked yet. Equal
+            to ``next_id`` if there is none.
+        completed_id: The last transaction that deployed the node completely, excluding ``deploy`` batches.
+        running_id: A running transaction that is deploying the node completely.
+        batch_id: The ``deploy`` transaction that is currently running on the node.
+        task_ids: Maps task names to the last transaction that ran the task on the node, or is about to run it. If a
+            transaction ran one of the ``NOTED_TASKS``, its other tasks are omitted. The mapping is only filled if
+            ``depends_on_tasks`` is true for one of the node's keys.
     """
 
     next_id: int
-    unsettled_id: int
+    unresolved_id: int
     completed_id: int = 0
     running_id: int = 0
     batch_id: int = 0
@@ -59,12 +69,15 @@ class NodeHistory(NamedTuple):
 
 
 def depends_on_tasks(entry: KeyDeployment) -> bool:
-    """Return whether a single task on the node may change what is known about a key."""
+    """Return whether a key's tracked state can be affected by individual tasks, not only by complete deployments."""
     return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks)
 
 
 def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, since: int | None) -> NodeKeys:
-    """Return a node's keys after a sync. ``since`` is the first transaction that can deploy what it wrote, if known."""
+    """Return a node's tracked keys after a sync.
+
+    ``since`` is the ID of the first transaction that can deploy the synced values, or None if it is unknown.
+    """
     old_keys = {entry.key: entry for entry in keys}
     new_keys = []
     for observed in observation.keys:
@@ -81,32 +94,36 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         else:
             new_keys.append(old)
     new_keys = _follow_fuel_values(keys, new_keys, observation, stage)
-    return tuple(map(_note_reading, new_keys) if stage is Stage.MAIN else new_keys)
+    return tuple(map(_mark_as_read, new_keys) if stage is Stage.MAIN else new_keys)
 
 
-def note_found_keys(old_keys: NodeKeys, new_keys: NodeKeys, observation: NodeObservation) -> NodeKeys:
-    """Return ``new_keys``, in which the untracked overrides that a sync has found in the files count as read.
+def mark_found_keys_as_read(old_keys: NodeKeys, new_keys: NodeKeys, observation: NodeObservation) -> NodeKeys:
+    """Return ``new_keys``, marking untracked overrides that were already in the files as read by Fuel tasks.
 
-    That happens after a master has lost its state. The node probably runs them, so a rollout must not block them (U39).
+    A sync finds such overrides after the state database has been lost. The node is probably using them, so a rollout
+    must not block them.
     """
     unchanged = (observed for observed in observation.keys if not observed.changed_sources)
     found_keys = {observed.key for observed in unchanged if observed.fuel_digest is None and not observed.is_removed}
     found_keys.difference_update(entry.key for entry in old_keys)
     return tuple(
-        _note_reading(entry) if entry.key in found_keys and entry.digest != NOT_WRITTEN else entry for entry in new_keys
+        _mark_as_read(entry) if entry.key in found_keys and entry.digest != NOT_WRITTEN else entry for entry in new_keys
     )
 
 
 def _follow_fuel_values(
     old_keys: NodeKeys, new_keys: Sequence[KeyDeployment], observation: NodeObservation, stage: Stage | None
 ) -> list[KeyDeployment]:
-    """Return ``new_keys`` with their ``fuel_digest``, and without the removals that leave nothing to deploy.
+    """Return ``new_keys`` with ``fuel_digest`` set for the overrides that equal Fuel's value.
 
-    A stage cannot find that a node runs a value: it sees the files that Fuel has just written, ahead of the tasks.
+    If such an override was removed, its key is dropped, because there is nothing to deploy.
+
+    A stage never sets the digest for a new key. It reads files that Fuel has just written, before the tasks have run,
+    so it cannot conclude that the node uses their values.
     """
     old_digests = {entry.key: entry.fuel_digest for entry in old_keys}
     still_deployed = {entry.key for entry in new_keys if not entry.state.is_outstanding}
-    unsettled_keys = [entry.key for entry in old_keys if not entry.repeats_fuel and entry.key not in still_deployed]
+    undeployed_keys = [entry.key for entry in old_keys if not entry.repeats_fuel and entry.key not in still_deployed]
     entries = []
     for entry, observed in zip(new_keys, observation.keys, strict=True):
         if observed.fuel_digest is None or observation.is_new:
@@ -114,33 +131,40 @@ def _follow_fuel_values(
         elif entry.key in old_digests:
             repeats_fuel = observed.fuel_digest == old_digests[entry.key]
         else:
-            repeats_fuel = stage is None and not any(is_overlapping(entry.key, key) for key in unsettled_keys)
+            repeats_fuel = stage is None and not any(is_overlapping(entry.key, key) for key in undeployed_keys)
         if not (repeats_fuel and entry.is_removed):
             entries.append(replace(entry, fuel_digest=observed.fuel_digest if repeats_fuel else None))
     return entries
 
 
 def apply_readiness(keys: NodeKeys, *, is_ready: bool) -> NodeKeys:
-    """Return a node's keys, given whether its last deployment has succeeded. Only then does it run Fuel's values."""
+    """Return a node's keys, marking overrides that equal Fuel's value as deployed if the node is ready.
+
+    A node is only known to use Fuel's values if its last deployment succeeded.
+    """
     changes = {"state": DeploymentState.DEPLOYED} if is_ready else {"fuel_digest": None}
     return tuple(replace(entry, **changes) if awaits_readiness(entry) else entry for entry in keys)
 
 
 def awaits_readiness(entry: KeyDeployment) -> bool:
-    """Return whether the node's status in Fuel is all that decides if a key is deployed."""
+    """Return whether a key can be marked as deployed as soon as Fuel reports the node as ready."""
     return entry.repeats_fuel and entry.state.is_outstanding
 
 
-def _note_reading(entry: KeyDeployment) -> KeyDeployment:
-    """Return a key that Fuel's tasks are about to read. They may use its value without deploying it completely."""
+def _mark_as_read(entry: KeyDeployment) -> KeyDeployment:
+    """Return ``entry`` with its current value marked as read by Fuel tasks.
+
+    The tasks may apply the value even if they do not deploy the node completely.
+    """
     return replace(entry, read_digests=entry.read_digests | {entry.digest}) if entry.state.is_outstanding else entry
 
 
 def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_node: bool) -> KeyDeployment:
-    """Return the entry for a key that has changed in the files. ``old`` is its previous one, if any."""
+    """Return the tracking entry for a key that has changed in the files. ``old`` is the previous entry, if any."""
     former_options, is_initial = observed.former_options, is_new_node
     if old is not None:
-        # An option stays in the service's file until a rollout removes it, however often the key changes before.
+        # An option remains in the configuration file until a rollout removes it, even if the key changes several times
+        # before that.
         former_options |= old.options | old.dropped_options
         # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
         is_initial |= old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
@@ -157,12 +181,15 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
 
 
 def _remember_values_in_use(entry: KeyDeployment, old: KeyDeployment) -> KeyDeployment:
-    """Return ``entry`` with what the node runs according to ``old``. A blocked node keeps that (U39)."""
+    """Return ``entry`` with the digests of the values that the node is using, taken from ``old``.
+
+    The node keeps these values if the new value is blocked.
+    """
     return replace(entry, former_digest=old.deployed_digest, read_digests=old.used_digests - {old.deployed_digest})
 
 
 def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
-    """Return a key that a sync outside a deployment has changed, with what is known about its original lines."""
+    """Return ``entry`` with the location of its original option lines, after a sync outside a deployment."""
     if old is None and entry.options and observed.changed_sources and not entry.is_removed:
         return replace(entry, original_lines=OriginalLines.PRESERVED)
     if old is not None and (old.original_lines or old.kept_options) and old.digest != entry.digest:
@@ -171,8 +198,8 @@ def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, obse
     return entry
 
 
-def note_written(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
-    """Return a node's keys once a direct batch has written the options of ``changes`` for good."""
+def mark_options_written(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
+    """Return a node's keys after a batch has written the options in ``changes`` directly, without a rollback."""
     untouched, changes_by_path = list_untouched_options(keys), {change.path: change for change in changes}
     new_keys = []
     for entry in keys:
@@ -185,7 +212,10 @@ def note_written(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
 
 
 def move_original_lines(keys: NodeKeys, changes: Collection[KeyChange], location: OriginalLines) -> NodeKeys:
-    """Return a node's keys with the original lines of ``changes`` at ``location``, as far as they were known."""
+    """Return a node's keys with ``original_lines`` set to ``location`` for the keys in ``changes``.
+
+    Keys whose original lines are not being tracked are left unchanged.
+    """
     paths = {change.path for change in changes}
     return tuple(
         replace(entry, original_lines=location) if entry.original_lines and entry.key in paths else entry
@@ -198,18 +228,19 @@ def _forget_original_lines(entry: KeyDeployment) -> KeyDeployment:
 
 
 def _was_removed_by_task(old: KeyDeployment, observed: KeyObservation) -> bool:
-    """Return whether an ended override that a sync had to leave in a file is gone now, without another write (F8).
+    """Return whether a Fuel task, rather than a sync, has cleared a removed override from a file.
 
-    The file's own task has replaced it, so the deployment in which that task ran counts.
+    A sync sometimes has to leave a removed override's value in a file. If the task that generates the file later
+    replaces the value, the deployment that ran the task can mark the removal as deployed.
     """
     return old.is_removed and old.digest == NOT_WRITTEN and observed.is_removed and not observed.changed_sources
 
 
 def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
-    """Return whether tasks may have read the files while they lacked the override.
+    """Return whether tasks may have read the files while the override was missing from them.
 
-    Every deployment rewrites the base files just before the stage ``pre``, and the others just before ``main``.
-    ``stage`` is None if no such rewrite explains the loss.
+    Every deployment rewrites the base files just before the ``pre`` stage, and the other files just before the ``main``
+    stage. These rewrites are harmless. ``stage`` is None if they cannot explain why the override was missing.
     """
     if stage is Stage.MAIN:
         return not observed.changed_sources.isdisjoint(BASE_SOURCES)
@@ -217,7 +248,7 @@ def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
 
 
 def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
-    """Return a key as undeployed, until the transaction ``since`` or a later one deploys it."""
+    """Return ``entry`` marked as not deployed. Only the transaction ``since`` or a later transaction can deploy it."""
     state = DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING
     if since is None or since > (entry.since or 0):  # The transactions in between will never be examined.
         entry = _forget_original_lines(entry)
@@ -225,20 +256,20 @@ def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
 
 
 def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:
-    """Return a node's keys after the transactions since their syncs."""
+    """Return a node's keys, updated with the Fuel transactions that have run since each key was synced."""
     return _drop_finished_removals(_apply_history_to_key(entry, history) for entry in keys)
 
 
 def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDeployment:
-    # Any task may have written to a service's file, even one that has failed.
+    # Any task, even a failed task, may have written to a service's configuration file.
     if not max(history.task_ids.values(), default=0) < (entry.since or 0) <= history.next_id:
         entry = _forget_original_lines(entry)
-    # A restored master has lost transactions, and uses their IDs again.
+    # A master that was restored from a backup has lost its newer transactions, and reuses their IDs.
     since = min(entry.since or history.next_id, history.next_id)
     new_tasks = {task for task, transaction_id in history.task_ids.items() if transaction_id >= since}
     if new_tasks.intersection(AGENT_TASKS):
         entry = replace(entry, awaits_agent_tasks=False)
-    # Fuel writes a new service option after it has started the service, and never removes one.
+    # Fuel cannot deploy service options: it writes new options after starting the service, and never removes options.
     can_fuel_deploy = entry.digest != NOT_WRITTEN and entry.key[0] != CONFIGURATION_KEY
     if entry.is_withdrawn or (can_fuel_deploy and history.completed_id >= since):
         state = DeploymentState.DEPLOYED
@@ -248,16 +279,16 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
         state = DeploymentState.RUNNING
     else:
         state = DeploymentState.WAITING
-    return replace(entry, state=state, since=max(since, history.unsettled_id))
+    return replace(entry, state=state, since=max(since, history.unresolved_id))
 
 
 def apply_batch(
     keys: NodeKeys, transaction_id: int, changes: Collection[KeyChange], unread: Collection[str]
 ) -> NodeKeys:
-    """Return a node's keys after a transaction of ``deploy``, which has succeeded for ``changes``.
+    """Return a node's keys after a ``deploy`` transaction has successfully deployed ``changes``.
 
-    It never counts for the other keys, because ``deploy`` has not checked them. ``unread`` are the resource types whose
-    options a service has yet to read.
+    Other keys are not marked as deployed, because ``deploy`` has not checked them. ``unread`` lists the resource types
+    whose new option values a service has not read yet.
     """
     changes_by_key = {(change.path, change.digest): change for change in changes}
     new_keys = []
@@ -268,11 +299,12 @@ def apply_batch(
         change = changes_by_key.get((entry.key, entry.digest))
         new_entry = replace(_forget_original_lines(entry), since=transaction_id + 1)
         if changes:
-            # All tasks have run, but an option that no manifest declares was written after those of the agents.
+            # All tasks have run, but options that no manifest declares are written after the Neutron agent tasks.
             is_written = change is not None and is_watched_by_agent_tasks(entry.options)
             new_entry = replace(new_entry, awaits_agent_tasks=is_written)
         if change is not None and not change.option_types.isdisjoint(unread):
-            # Removing the options again would change the file again, so the service could never catch up.
+            # Do not remove the dropped options a second time. Each removal would modify the file again, so the service
+            # would never be up to date with it.
             new_entry = replace(new_entry, options=entry.options | entry.dropped_options, dropped_options=frozenset())
         elif change is not None:
             new_entry = replace(new_entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
@@ -281,7 +313,10 @@ def apply_batch(
 
 
 def apply_options(keys: NodeKeys, changes: Collection[KeyChange], unread: Collection[str]) -> NodeKeys:
-    """Return a node's keys once its services have read the options of ``changes``, apart from the ``unread`` types."""
+    """Return a node's keys with the service options in ``changes`` marked as deployed.
+
+    A change is not marked if it affects a resource type in ``unread``, whose values a service has not read yet.
+    """
     read_changes = [change for change in changes if change.option_types.isdisjoint(unread)]
     return mark_deployed(_note_agent_options(keys, changes), read_changes)
 
@@ -303,7 +338,10 @@ def _note_agent_options(keys: NodeKeys, written: Collection[KeyChange]) -> NodeK
 
 
 def discard_after_restore(keys: NodeKeys, deployment_ids: Sequence[int], next_id: int) -> NodeKeys:
-    """Return keys from a backup. If Fuel has run tasks since, it is unknown which overrides the files had then."""
+    """Return keys that were restored from a backup, marked as not deployed if Fuel has run tasks since the backup.
+
+    It is unknown which overrides were in the files when those tasks ran.
+    """
     last_id = max(deployment_ids, default=0)
     return tuple(reset_key(entry, next_id) if (entry.since or next_id) <= last_id else entry for entry in keys)
 
