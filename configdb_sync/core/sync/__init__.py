@@ -1,13 +1,26 @@
-"""Synchronize nodes with ConfigDB. ``docs/design/sync.md`` follows one key through a run.
+"""Synchronize nodes with ConfigDB.
 
-``run`` takes each node through five steps, which are the subpackages. ``node_steps`` has the order of the first three,
-which change nothing and are all that ``configdb-sync plan`` does::
+The ``run`` module takes each node through five steps, each of which is a subpackage::
 
-    read        a node's files, who it is, and what ConfigDB has     ->  OpenNode
-    attribute   which values in each file are the node's own         ->  NodeValues
-    decide      what to upload, and what each file must hold         ->  Decision, and the node's plan
-    write       upload, verify, and replace the files                ->  NodeReport
-    report      the outcome, as text, Markdown and JSON
+    read        read the node's files, identity and ConfigDB data     ->  OpenNode
+    attribute   separate each file's base values from its overrides   ->  NodeValues
+    decide      decide what to upload and what to write to each file  ->  Decision, and the node's plan
+    write       upload and verify the values, and replace the files   ->  NodeReport
+    report      format the outcome as text, Markdown or JSON
 
-``cleanup`` deletes what runs have stored about nodes and tenants that are gone.
+The first three steps change nothing, and ``configdb-sync plan`` stops after them. The ``node_steps`` module calls them
+in order. The ``cleanup`` subpackage deletes stored data about nodes and tenants that no longer exist.
+
+These terms are used throughout the package:
+
+- The *base values* of a file are its contents without overrides, normally as Fuel wrote them.
+- The *base files* are the files that Fuel uploads to a node, such as ``astute.yaml``. Deployment tasks generate other
+  files from them, such as ``globals.yaml``.
+- A *leaf* is an individual value inside a block, such as ``rabbit.user``.
+- A *sync record* is an entry in the state database that describes one file on one node: the values that were uploaded,
+  and the overrides that were written.
+- The *marker* is a comment that a sync adds to a file to list the overridden keys.
+- A node's *ledger* is a ConfigDB document that lists the blocks rendered from rules and the keys last synced.
+
+See ``docs/design/sync.md`` for a worked example.
 """

@@ -1,4 +1,4 @@
-"""Compare two documents leaf by leaf, with secrets masked (U20)."""
+"""Compare two documents key by key, with secrets masked (U20)."""
 
 from __future__ import annotations
 
@@ -17,15 +17,18 @@ from configdb_sync.core.overrides.rules import Provenance
 from configdb_sync.core.overrides.service_options import is_implied_difference
 
 _MAX_DISPLAYED_ITEMS = MAX_VALUE_LENGTH // len("1, ") + 1
-"""No more items of a list fit into its text. Searching the others would be slow for a list of all nodes."""
+"""The maximum number of list items that fit in a displayed value.
+
+Further items are not searched for secrets, which would be slow for long lists such as the node list.
+"""
 
 
 @dataclass(frozen=True)
 class LeafChange:
-    """A change to one leaf, or the addition of one top-level key of a new document.
+    """A change to a single value, or the addition of a top-level key in a new document.
 
-    ``before`` and ``after`` are display texts (see ``format_difference``), or None if the key is absent. ``provenance``
-    describes the rule that causes the change, if any.
+    ``before`` and ``after`` are formatted for display (see ``format_difference``), and are None if the key is absent.
+    ``provenance`` describes the rule that causes the change, if any.
     """
 
     path: Path
@@ -47,10 +50,10 @@ DiffMemo = BlockMemo[tuple[LeafChange, ...]]
 def diff_documents(
     before: Document, after: Document, masker: Masker, memo: DiffMemo | None = None
 ) -> tuple[LeafChange, ...]:
-    """Return the changed leaves in the order of ``after``, followed by the removed ones.
+    """Return the changed keys in the order of ``after``, followed by the removed keys.
 
-    An added or removed mapping is reported leaf by leaf. Lists are leaves. Pass the same ``memo`` for all nodes, so
-    that a change that they have in common is computed, and kept in memory, once.
+    An added or removed mapping is reported key by key, and a list is treated as a single value. Pass the same ``memo``
+    for all nodes, so that changes they have in common are computed and stored only once.
     """
     masker, memo = masker.with_secrets_in([before, after]), memo or DiffMemo()
     changes: list[LeafChange] = []
@@ -120,13 +123,16 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
 
 @cache_large_blocks
 def _list_changed_keys(before: Document, after: Document) -> list[str]:
-    # The memo does not help a node that has a secret of its own, because its masker differs from the others.
+    # This needs a separate cache. A node with a unique secret has a different masker, so it cannot use the DiffMemo.
     keys = dict.fromkeys([*after, *before])
     return [key for key in keys if not is_json_equal(before.get(key, ABSENT), after.get(key, ABSENT))]
 
 
 def _add_copies(masker: Masker, path: Path, before: JsonOrAbsent, after: JsonOrAbsent) -> Masker:
-    """Return a masker for a leaf. Where it holds a copy of a password, it held the previous one, which is unknown."""
+    """Return a masker that also hides the old value of a key whose new value contains a copied password.
+
+    The old value probably contains the previous password, which the masker would not otherwise recognize.
+    """
     if isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
         changed_indexes = (index for index, item in enumerate(after) if item != before[index])
         for index in islice(changed_indexes, _MAX_DISPLAYED_ITEMS):

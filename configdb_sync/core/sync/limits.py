@@ -1,4 +1,4 @@
-"""Stop a run when time runs short (U2, F5), its lock is lost, or the server is unavailable."""
+"""Stop a sync if it runs out of time (U2, F5), loses its lock, or cannot reach the server."""
 
 from __future__ import annotations
 
@@ -17,19 +17,22 @@ _SAFETY_FACTOR = 1.5
 
 
 def get_stage_limit(fuel_release: str | None) -> float:
-    """Return a stage's default time limit in seconds on a master of this release, such as ``9.2`` (F5).
+    """Return the default time limit of a stage, in seconds, for a Fuel release such as ``9.2``.
 
-    ``stage.pp`` allows 1800 seconds. Before Fuel 9.2, and so for an unknown release, a stage takes less of them: there,
-    another environment's task fails once it has waited some minutes for the master's Puppet.
+    ``stage.pp`` allows 1800 seconds. Before Fuel 9.2, however, a task from another environment fails if it has to wait
+    more than a few minutes for Puppet on the master. Older and unknown releases therefore use a much shorter limit.
     """
     return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
 
 
 class Deadline:
-    """Tracks a run's remaining time and the duration of its steps. Thread-safe.
+    """Tracks the remaining time of a sync and the duration of its steps. Thread-safe.
 
-    A step starts only if there is time for ``_SAFETY_FACTOR`` times the longest earlier step of its kind, plus a
-    reserve for the report. ``guards`` are called before each step and may raise, for example if the lock is lost.
+    A step starts only if it is expected to finish with enough time left for the report. Its duration is estimated as
+    ``_SAFETY_FACTOR`` times the longest earlier step of the same kind.
+
+    ``guards`` are callbacks that run before each step. They can raise an error to stop the sync, for example if the
+    lock is lost.
     """
 
     def __init__(
@@ -88,7 +91,7 @@ class Deadline:
                 self._longest_step_seconds[step_kind] = max(duration, self._longest_step_seconds.get(step_kind, 0.0))
 
     def build_error(self) -> OutOfTimeError:
-        """Return the error for a run that is out of time."""
+        """Return the error for a sync that has run out of time."""
         limit_text = "" if self._limit is None else f" of {self._limit:g} s"
         return OutOfTimeError(
             f"too little of the time limit{limit_text} is left for the next step",
@@ -97,11 +100,11 @@ class Deadline:
 
 
 class CircuitBreaker:
-    """Decides which failures stop the whole run. Thread-safe.
+    """Decides which failures stop the whole sync. Thread-safe.
 
-    A single failed request affects only its document, but several in a row mean that the server is unavailable.
-    Rejected credentials stop the run at once, and so does a database error, since no file may be written without a
-    record.
+    A single failed request affects only one document, but several consecutive failures mean that the server is
+    unavailable. Rejected credentials stop the sync immediately. A state database error does too, because a file must
+    never be written without saving its sync record.
     """
 
     def __init__(self, limit: int = 3) -> None:
@@ -115,7 +118,10 @@ class CircuitBreaker:
             self._consecutive_failures = 0
 
     def record_failure(self, error: ConfigDBSyncError) -> None:
-        """Count a failure, and raise ``error`` if it must stop the run. Otherwise, drop its traceback (U13)."""
+        """Count a failure, and raise ``error`` if the sync must stop.
+
+        Otherwise, clear the error's traceback to free memory (U13).
+        """
         if isinstance(error, AccessError | StateError):
             raise error
         if isinstance(error, UnavailableError):
@@ -128,9 +134,9 @@ class CircuitBreaker:
 
 
 def _drop_tracebacks(error: BaseException) -> None:
-    """Release the frames that an error and the errors before it have passed through, and with them a node's files.
+    """Clear the tracebacks of an error and its chained errors, to free the file contents that their frames refer to.
 
-    From Python 3.12 on, an error that a ``contextmanager`` has caught forms a reference cycle with those frames.
+    Since Python 3.12, an error caught by a ``contextmanager`` forms a reference cycle with these frames.
     """
     link: BaseException | None = error
     while link is not None:

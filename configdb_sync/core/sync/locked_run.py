@@ -1,4 +1,4 @@
-"""Run a sync under the environment's lock, and keep its journal and its approvals (U14, RUN-01)."""
+"""Run a sync while holding the environment lock, and update the sync history and approvals (U14, RUN-01)."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from configdb_sync.infrastructure.store.runs import INTERRUPTED, RunInfo, RunJou
 
 @dataclass(frozen=True)
 class RunSession:
-    """Adds the environment's lock, the journal and the approvals to a run.
+    """Wraps a sync run with locking, history recording and the handling of approved changes.
 
     Attributes:
-        wait_seconds: How long to wait for another run to release the lock.
-        keep_runs: How many runs of the environment to keep in the history.
+        wait_seconds: How long to wait for another sync to release the environment lock.
+        keep_runs: How many of the environment's syncs to keep in the history.
         on_finished: Called with the report while the environment is still locked.
     """
 
@@ -39,9 +39,9 @@ class RunSession:
     on_finished: Callable[[Run, Report], None] = lambda _run, _report: None
 
     def sync(self) -> Report:
-        """Execute and record the run.
+        """Run the sync and record it in the history.
 
-        Raises ``BusyError`` if the lock is not released in time, and the errors of ``Run.sync``.
+        Raises ``BusyError`` if the lock cannot be acquired in time. Errors from ``Run.sync`` are propagated.
         """
         with self._lock_environment() as deadline:
             journal = self._open_journal()
@@ -93,7 +93,10 @@ class RunSession:
         return RunJournal(self.run.database, self.info, self.run.clock, all_nodes=not self.run.options.is_narrowed)
 
     def _load_approved_changes(self, deadline: Deadline) -> frozenset[UnsafeChange]:
-        """Return the approved unsafe changes. A digest that no run has reported yet is matched against a new plan."""
+        """Return the unsafe changes that the operator has approved.
+
+        If an approved digest does not belong to any previously reported changes, it is checked against a new plan.
+        """
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
         changes, unmatched_digests = approvals.list_approved(environment)
         if unmatched_digests:
@@ -104,7 +107,7 @@ class RunSession:
         return changes
 
     def _update_approvals(self, report: Report) -> None:
-        """Use up the approvals of the changes that were applied, and store the changes that were withheld."""
+        """Mark the approvals of applied changes as used, and store the changes that were withheld."""
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
         changed_documents = {
             (node.plan.node, name) for node in report.nodes for name in (*node.uploaded_sources, *node.written_sources)
@@ -114,9 +117,9 @@ class RunSession:
         approvals.record_withheld(environment, report.run_id, report.unsafe_changes)
 
     def _is_invocation_error(self, exit_code: ExitCode) -> bool:
-        """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.
+        """Return whether a manual sync did nothing because of an invalid argument, such as an unknown node.
 
-        Such a run is not recorded, because it would raise alerts and hide the outcome of the last real run.
+        Such a sync is not recorded, because it would trigger alerts and hide the outcome of the last real sync.
         """
         options = self.run.options
         if options.stage is not None:

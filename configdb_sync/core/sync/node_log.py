@@ -1,7 +1,7 @@
-"""Lines about one node in the debug log.
+"""Write per-node messages to the debug log.
 
-A line has a node's ID, a file's path, counts and fixed text. It never has a value, a key or an error's message: a key
-can be a secret too, and masking it would take requests that a run without the log does not send.
+A message may contain only node IDs, file paths, counts and fixed text. It must never include values, keys or error
+messages. Even a key name can be a secret, and masking it would require extra requests whenever logging is enabled.
 """
 
 from __future__ import annotations
@@ -15,11 +15,14 @@ LOG = logging.getLogger("configdb_sync.core.sync")
 
 
 def log_step(node_id: str, *parts: str) -> None:
-    """Log a line about a node, with ``parts`` separated by colons. They are escaped, because paths come from nodes."""
+    """Log a debug message about a node, joining ``parts`` with colons.
+
+    The message is sanitized, because it may contain file paths received from the node.
+    """
     if LOG.isEnabledFor(logging.DEBUG):
         LOG.debug("node %s", sanitize_line(": ".join([node_id, *parts])))
 
 
 def log_failure(node_id: str, subject: str, error: ConfigDBSyncError) -> None:
     """Log that the remaining steps for a file, or for all files, are skipped."""
-    log_step(node_id, subject, "stopped by an error, which the report describes", type(error).__name__)
+    log_step(node_id, subject, "stopped by an error (see the report)", type(error).__name__)

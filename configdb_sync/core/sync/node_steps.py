@@ -1,4 +1,4 @@
-"""The steps that plan one node, in order: read, attribute and decide. They change nothing."""
+"""Plan the sync of one node by running the read, attribute and decide steps, which make no changes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from configdb_sync.core.sync.decide.changes import add_change, decide_with_overr
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.decide.failed_files import is_affected_by_overrides
 from configdb_sync.core.sync.decide.override_warnings import find_override_warnings
-from configdb_sync.core.sync.decide.plan_notes import add_notes_and_doubts
+from configdb_sync.core.sync.decide.plan_notes import add_notes_and_problems
 from configdb_sync.core.sync.decide.rendered_rules import follow_plugin_copies, render_rules
 from configdb_sync.core.sync.decide.unsafe_changes import withhold_shrunken_uploads
 from configdb_sync.core.sync.node_log import log_failure, log_step
@@ -33,10 +33,10 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 
 
 def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWork:
-    """Return the work for one node. Thread-safe.
+    """Return the plan for one node, together with the data needed to apply it. Thread-safe.
 
-    Errors of the node or its documents become problems in its plan. Errors that stop the whole run are raised; see
-    ``CircuitBreaker``.
+    Errors that affect only this node or its documents are recorded as problems in the plan. Errors that must stop the
+    whole sync are raised (see ``CircuitBreaker``).
     """
     if isinstance(snapshot, NodeError):
         log_failure(snapshot.node or "?", "all files", snapshot)
@@ -55,23 +55,23 @@ def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWo
 
 
 def _plan_documents(node: OpenNode) -> NodeWork:
-    """Derive the node's own values in all documents, render the rules on them, and decide on each document.
+    """Derive the base values of the node's documents, apply the rules, and decide how to sync each document.
 
-    Each step covers all documents before the next begins, because the file that a rule goes to depends on the keys of
-    all of them.
+    Each step processes all documents before the next step begins, because choosing the target files of a rule requires
+    the keys of every document.
     """
     plan, paths = node.plan, node.map_sources_to_paths()
     documents = load_documents(node, paths)
     for node_values in documents.values():
         log_attribution(node, node_values)
 
-    facts = _extract_own_facts(node, documents) or node.facts
+    facts = _extract_base_facts(node, documents) or node.facts
     identifier, rules = NodeIdentifier(node.context.run), node.context.rules.rule_set.rules
     plan.inventory_node, role_warnings = identifier.build_node(facts, node.remote.levels, rules)
     plan.warnings += role_warnings
     plan.uses_hiera_backend = _uses_hiera_backend(facts)
 
-    # Rules are rendered on what ConfigDB will hold, so it must be settled first which uploads are withheld.
+    # Determine the withheld uploads first, because rules are rendered from the values that ConfigDB will contain.
     documents |= withhold_shrunken_uploads(node, plan.inventory_node, documents)
     rule_set, rendering = render_rules(node, plan.inventory_node, {**node.node_map.sources, **paths}, documents)
     if rendering is not None and node.supports_writes:
@@ -92,28 +92,28 @@ def _plan_documents(node: OpenNode) -> NodeWork:
 def _decide_documents(
     node: OpenNode, documents: Mapping[str, NodeValues], rendering: Rendering | None
 ) -> dict[str, Decision]:
-    """Return the decision on each data source that does not fail, and add the outcomes to the node's plan."""
-    # Finding the secrets is costly, and only documents that change need it.
+    """Decide how to sync each data source, and update the node's plan. The result omits data sources that fail."""
+    # Build the masker lazily. Finding the secrets is expensive, and is needed only for documents that change.
     get_masker = cache(partial(_build_masker, node, documents.values(), rendering))
 
     def decide(data_source: str) -> Decision:
         decision = decide_with_overrides(node, documents[data_source], rendering)
         log_decision(node, decision)
         if node.supports_writes:
-            add_notes_and_doubts(node, decision, get_masker)
+            add_notes_and_problems(node, decision, get_masker)
         add_change(node, decision, rendering, get_masker)
         return decision
 
-    return node.run_for_each_source({name: own.source.path for name, own in documents.items()}, decide)
+    return node.run_for_each_source({name: node_values.source.path for name, node_values in documents.items()}, decide)
 
 
 def _build_masker(node: OpenNode, documents: Collection[NodeValues], rendering: Rendering | None) -> Masker:
-    """Return a masker that knows the secrets in every version of the node's documents."""
+    """Return a masker that hides the secrets found in any version of the node's documents."""
     masker = node.context.rules.masker
     rules = [*node.context.rules.rule_set.rules, *node.context.rules.rule_set.former_rules]
-    for own in documents:
-        for key in (*own.source.unrecorded_keys, *own.source.ambiguous_leaves):
-            # The rule that said whether such a key is sensitive may have been lost with the record.
+    for node_values in documents:
+        for key in (*node_values.source.unrecorded_keys, *node_values.source.ambiguous_leaves):
+            # The key may have been marked as sensitive by a rule that was lost along with the sync record.
             if not any(is_overlapping(rule.key, key) for rule in rules):
                 masker = masker.with_secrets(keys=[key])
     versions = list(iter_versions(documents, node.remote))
@@ -122,19 +122,22 @@ def _build_masker(node: OpenNode, documents: Collection[NodeValues], rendering: 
     return masker.with_secrets_in(versions)
 
 
-def _extract_own_facts(node: OpenNode, documents: Mapping[str, NodeValues]) -> NodeFacts | None:
-    """Return the node's facts without overrides, or None if those are invalid.
+def _extract_base_facts(node: OpenNode, documents: Mapping[str, NodeValues]) -> NodeFacts | None:
+    """Return the node's facts according to its base values, or None if these facts are invalid.
 
-    Roles come from Fuel's values, so that a rule cannot change which rules apply.
+    Overrides are ignored so that a rule cannot change the node's roles, which determine the rules that apply.
     """
-    own_values = {own.source.path: own.values for own in documents.values()}
+    base_values = {node_values.source.path: node_values.values for node_values in documents.values()}
     try:
-        return extract_facts(node.guard.layout, {**node.guard.base, **own_values})
+        return extract_facts(node.guard.layout, {**node.guard.base, **base_values})
     except NodeError:
         return None
 
 
 def _uses_hiera_backend(node_facts: NodeFacts) -> bool:
-    """Return whether the plugin's settings on a node meet the condition of the task ``configdb_hiera_on``."""
+    """Return whether the Hiera backend is enabled on a node.
+
+    This mirrors the ``configdb_hiera_on`` task's condition.
+    """
     settings = node_facts.scope.get("configdb-sync")
     return get_value(settings, ("hiera_backend",)) is True and get_value(settings, ("configdb",)) != "embedded"

@@ -1,4 +1,4 @@
-"""The options of a run."""
+"""The options for a sync run."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from configdb_sync.configdb.client.addresses import Addresses
 
 
 class Accept(Enum):
-    """The side that wins where a file and ConfigDB differ, and a run cannot tell which is right."""
+    """Which side wins when a file and ConfigDB differ, and the sync cannot determine which is correct."""
 
     NEITHER = "neither"
     NODE = "node"
@@ -23,7 +23,7 @@ class Accept(Enum):
 
 
 class ChangeHandling(Enum):
-    """What a run does with changes that were made on a node: upload them, leave them in the files, or undo them."""
+    """How a sync handles changes made on a node: upload them, leave them in the files, or undo them."""
 
     UPLOAD = "upload"
     KEEP = "keep"
@@ -32,18 +32,18 @@ class ChangeHandling(Enum):
 
 @dataclass(frozen=True)
 class RunOptions:
-    """The options of a run.
+    """The options for a sync run.
 
     Attributes:
-        environment: The environment's ID, which the facts of each node must confirm (U4).
-        nodes: The IDs of the nodes to process. Empty means all.
-        within: If set, leave out all nodes with other IDs. Unlike ``nodes``, these may be offline or gone.
-        levels: The hierarchy as (level name, template) pairs, from the outermost level to the node's.
+        environment: The environment ID. It must match the ID in each node's files (U4).
+        nodes: The IDs of the nodes to process. If empty, all nodes are processed.
+        within: If set, only nodes with these IDs are processed. Unlike ``nodes``, it may list offline or removed nodes.
+        levels: The hierarchy as (level name, template) pairs, from the outermost level to the node level.
         data_sources: Entries to add to the default list of data sources (U7).
-        parallel: The number of nodes to process at once.
-        unsafe_share: The share of its keys, from 0 to 1, that a document may lose without approval.
-        plan_digest: If set, apply only the plan with this digest.
-        stage: The stage that started the run, or None for a manual run.
+        parallel: The number of nodes to process concurrently.
+        unsafe_share: The fraction of a document's keys, from 0 to 1, that may be removed without approval.
+        plan_digest: If set, the sync proceeds only if its plan has this digest.
+        stage: The deployment stage that started the sync, or None for a manual sync.
     """
 
     environment: int
@@ -66,12 +66,12 @@ class RunOptions:
 
     @property
     def is_narrowed(self) -> bool:
-        """Whether the run looks only at some of the nodes."""
+        """Whether the sync is limited to a subset of the nodes."""
         return bool(self.nodes) or self.within is not None
 
     @property
     def ambiguity_winner(self) -> Accept:
-        """The side that wins for ambiguous keys. Restoring a node takes ConfigDB's."""
+        """Which side wins for overridden keys whose sync record is lost. When restoring, the default is ConfigDB."""
         is_restore = self.node_changes is ChangeHandling.UNDO and self.accept is Accept.NEITHER
         return Accept.CONFIGDB if is_restore else self.accept
 

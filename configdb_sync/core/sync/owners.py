@@ -1,4 +1,4 @@
-"""The interface between a run and the tenant registry (T, S8)."""
+"""The interface between a sync and the tenant registry (T, S8)."""
 
 from __future__ import annotations
 
@@ -10,16 +10,17 @@ class Owners(Protocol):
     """Tracks which tenants own the data sources. ``plan`` calls only the read-only methods."""
 
     def get_home_tenant(self, environment: int, recorded_tenant: str | None, default_tenant: str) -> str:
-        """Return the tenant that receives an environment's new data sources.
+        """Return the environment's home tenant, which becomes the owner of new data sources.
 
-        ``recorded_tenant`` is the one in the environment's bookkeeping, and ``default_tenant`` the one in the settings.
+        ``recorded_tenant`` is the tenant stored for the environment in ConfigDB. ``default_tenant`` comes from the
+        settings.
         """
 
     def check(self, environment: int, data_source: str, home_tenant: str) -> None:
         """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
 
     def register_definitions(self, environment: int, home_tenant: str, definitions: Mapping[str, int]) -> None:
-        """Register the home tenant and the definitions in its component."""
+        """Register the environment's home tenant and its data sources. ``definitions`` maps their names to IDs."""
 
     def mark_run_started(self, environment: int, run_id: str) -> None:
         """Set the status of the environment's data sources to BUILD."""

@@ -1,7 +1,9 @@
-"""The plan of a run: what it would upload and write, by node and data source (U20).
+"""The sync plan, which lists the uploads and file writes for each node and data source (U20).
 
-A plan holds only digests and masked changes, so it is safe to store and display. A run can be pinned to a plan, which
-is then checked before the run starts and again for each node (``ExpectedPlan``, RUN-07).
+A plan contains only digests and masked changes, so it is safe to store and display.
+
+A sync can be *pinned* to a reviewed plan. It then verifies that the plan is unchanged, once before starting and again
+for each node (see ``ExpectedPlan``, RUN-07).
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsa
 
 
 class FileAction(Enum):
-    """What a run does to a node's file."""
+    """The action that a sync performs on a node's file."""
 
     NONE = "none"
     REPLACE = "replace"
@@ -56,12 +58,12 @@ class DocumentChange:
     """The planned change to one document of one node.
 
     Attributes:
-        is_first_upload: Values are uploaded, and ConfigDB has none yet. A file with only overrides has none to upload.
-        value_changes: How the values in ConfigDB change.
-        file_changes: How the data in the file changes.
-        updates_overrides: The overrides that are rendered from rules change.
-        node_changes: What was changed on the node since the last sync: ``value_changes`` if the file is their cause,
-            and edits of overridden keys, which are never uploaded (U36).
+        is_first_upload: Whether values are uploaded for the first time. False for a file that contains only overrides.
+        value_changes: The changes to the values in ConfigDB.
+        file_changes: The changes to the data in the file.
+        updates_overrides: Whether the override blocks rendered from rules will change.
+        node_changes: The changes made on the node since the last sync. This includes ``value_changes`` if they result
+            from editing the file, and edits of overridden keys, which are never uploaded (U36).
     """
 
     data_source: str
@@ -81,24 +83,24 @@ class DocumentChange:
 
     @property
     def signature(self) -> tuple[str | None, ...]:
-        """The fields that the plan's digest covers. Equal signatures make the same change to the same data."""
+        """The fields that go into the plan digest. They identify both the change and the data it applies to."""
         return (self.data_source, self.path, self.file_action.value, *vars(self.digests).values())
 
 
 @dataclass(frozen=True)
 class NodePlan:
-    """The plan for one node.
+    """The sync plan for one node.
 
     Attributes:
-        node: The node's ID.
-        undeclared_files: Files that belong to no data source and are ignored.
+        node: The node ID.
+        undeclared_files: Files that are ignored because they do not belong to a data source.
         problems: The errors that prevent the node or some of its documents from being synced.
-        is_skipped: The node was not examined. ``notes`` has the reason.
-        is_silent: The node was skipped because it does not respond.
+        is_skipped: Whether the node was skipped. The reason is in ``notes``.
+        is_silent: Whether the node was skipped because it did not respond.
         inventory_node: The node's names and roles, if they are known.
-        failed_override_files: The paths of the files that could not be planned, and that have or may need an override.
-        doubtful_secret_files: The paths of the files for which ConfigDB may have a retired secret.
-        uses_hiera_backend: Puppet on the node reads ConfigDB instead of the files.
+        failed_override_files: The paths of files that failed during planning and that have or may need an override.
+        doubtful_secret_files: The paths of files whose values in ConfigDB may include an obsolete secret.
+        uses_hiera_backend: Whether Puppet on the node reads from ConfigDB instead of the files.
     """
 
     node: str
@@ -166,7 +168,7 @@ class PlanBuilder:
 
 @dataclass(frozen=True)
 class EnvironmentChange:
-    """What must be created in ConfigDB before values can be uploaded. False if nothing is missing."""
+    """The objects that must be created in ConfigDB before values can be uploaded. Falsy if nothing is missing."""
 
     creates_environment: bool
     component: str
@@ -178,14 +180,15 @@ class EnvironmentChange:
 
 @dataclass(frozen=True)
 class Plan(NoTruthValue):
-    """What a run would do.
+    """The changes that a sync would make.
 
     Attributes:
-        warnings: Warnings about overrides that belong to none of the nodes.
-        missing_ids: The nodes that were synced before but were not found now. Empty if only some nodes were selected.
-        removed_ids: The known nodes that no longer exist. They are not among ``missing_ids``.
-        default_source: The source that was read because the caller named none.
-        seen_digests: For each node with overrides whose files were parsed, what they hold; see ``KeyCheck.seen``.
+        warnings: Warnings about overrides that do not apply to any node.
+        missing_ids: Previously synced nodes that were not found. Empty if only some nodes were selected.
+        removed_ids: Previously known nodes that no longer exist. They are not included in ``missing_ids``.
+        default_source: The source that was used by default, if the caller did not specify one.
+        seen_digests: The digests of the overridden values found in each node's files. Only nodes whose files were
+            parsed are included. See ``KeyCheck.seen``.
     """
 
     _truth_hint = "`has_changes` or `problems`"
@@ -217,7 +220,7 @@ class Plan(NoTruthValue):
 
     @property
     def has_changes(self) -> bool:
-        """Whether the run would change anything."""
+        """Whether the sync would change anything."""
         return bool(self.environment_change) or any(node.has_changes for node in self.nodes)
 
     @property
@@ -232,12 +235,12 @@ class Plan(NoTruthValue):
 
     @property
     def unsafe_digest(self) -> str | None:
-        """The digest that approves exactly the withheld changes, or None if there are none."""
+        """The digest to pass to ``approve`` for the withheld changes, or None if no changes are withheld."""
         return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
 
     @property
     def digest(self) -> str:
-        """16 hex digits that identify the changes and the data they start from. They do not depend on the time."""
+        """A 16-digit hexadecimal digest of the changes and the data they apply to. It does not include timestamps."""
         change_rows: list[list[str | None]] = [[node.node, *change.signature] for node, change in self.iter_changes()]
         unsafe_rows = sorted(
             [change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes
@@ -262,9 +265,10 @@ ChangeSignature = tuple[str | None, ...]
 
 @dataclass(frozen=True)
 class ExpectedPlan:
-    """The changes that a pinned run may make, by node ID.
+    """The changes that a sync may make when it is pinned to a reviewed plan, by node ID.
 
-    ``approved_documents`` are the (node ID, data source) pairs whose changes the plan withheld but which are approved.
+    ``approved_documents`` lists the (node ID, data source) pairs with approved unsafe changes. These changes are
+    allowed even though the plan withheld them.
     """
 
     signatures: Mapping[str, frozenset[ChangeSignature]]
@@ -281,7 +285,10 @@ class ExpectedPlan:
 
 
 def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]) -> ExpectedPlan:
-    """Return the changes that a run is allowed to make. Raises ``PlanChangedError`` if the plan has another digest."""
+    """Check a plan against the expected digest, and return the changes that the sync is allowed to make.
+
+    Raises ``PlanChangedError`` if the digest does not match.
+    """
     if plan.digest != digest:
         raise PlanChangedError(
             f"the plan no longer has the digest {digest[:40]}; nothing was changed",

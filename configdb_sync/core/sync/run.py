@@ -1,6 +1,6 @@
-"""The flow of a run: select the nodes, take each through its steps, and store the results.
+"""Coordinate a sync: select the nodes, process each node, and store the results (U4).
 
-Nodes are read in sequence and processed in parallel, so only a few are in memory at a time (U13).
+Nodes are read sequentially and processed in parallel. Only a few nodes are in memory at a time (U13).
 """
 
 from __future__ import annotations
@@ -49,14 +49,16 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, kw_only=True)
 class Run(RunInputs):
-    """One run over the nodes of an environment. ``plan`` and ``sync`` are identical until the first change.
+    """One sync of an environment's nodes.
+
+    ``plan`` and ``sync`` use the same planning code, but only ``sync`` applies the changes.
 
     Attributes:
-        masker: Its ``secret_fields`` are those that Nailgun reported for this run. A sync stores them.
-        journal: Records each finished node and determines the order of the nodes.
-        deadline: None for no time limit.
-        can_forget_nodes: Whether it can be proved that a node is gone, so that hints may suggest forgetting it.
-        tracker: Is told what a sync leaves in the files for overridden keys (U34).
+        masker: Masks secrets. Its ``secret_fields`` come from Nailgun, and ``sync`` stores them in ConfigDB.
+        journal: Records each finished node, and determines the order in which nodes are processed.
+        deadline: The time limit, or None for no limit.
+        can_forget_nodes: Whether removed nodes can be detected reliably. If so, hints may suggest ``node forget``.
+        tracker: Tracks the deployment state of the overrides that the sync writes (U34).
     """
 
     run_id: str
@@ -74,13 +76,16 @@ class Run(RunInputs):
     @property
     def statuses(self) -> Mapping[str, str] | None:
         """Nailgun's status of each node before the run, by node ID (U14). None if Nailgun is not configured."""
-        return None if self.roster is None else self.roster.statuses
+        return None if self.node_list is None else self.node_list.statuses
 
     def plan(self) -> Plan:
-        """Return what a sync would do now, without changing anything (U20).
+        """Return the changes that a sync would make now, without applying them (U20).
 
-        Raises ``SettingsError`` if the nodes cannot be listed, ``EnvironmentMismatchError`` if the environment's levels
-        differ from the settings, ``ConfigDBError`` and ``OutOfTimeError``.
+        Raises:
+            SettingsError: The nodes cannot be listed.
+            EnvironmentMismatchError: The environment's levels differ from the settings.
+            ConfigDBError: ConfigDB cannot be read.
+            OutOfTimeError: The time limit was reached.
         """
         all_node_ids = list(self.nodes.list_ids())
         context, node_ids = self._create_context_and_select_nodes(all_node_ids)
@@ -117,17 +122,17 @@ class Run(RunInputs):
     def sync(
         self, progress: RunProgress | None = None, approved_changes: frozenset[UnsafeChange] = frozenset()
     ) -> Report:
-        """Sync the nodes and return the report. ``progress`` collects it as the nodes finish.
+        """Sync the nodes and return the report. ``progress`` is updated as each node finishes.
 
-        Before the first node is processed, this raises the same errors as ``plan``, and ``PlanChangedError`` if the
-        plan does not have the digest in the options. Later failures are part of the report.
+        Before processing starts, this can raise the same errors as ``plan``. It also raises ``PlanChangedError`` if the
+        plan does not match ``options.plan_digest``. Later errors are included in the report instead of being raised.
         """
         options = self.options
         stage = None if options.stage is None else options.stage.value
         progress = progress or RunProgress(self.run_id, options.environment, self.clock, stage)
         expected_plan = None
         if options.plan_digest is not None:
-            # Nodes are changed as soon as they are planned, so checking the whole plan first takes a pass of its own.
+            # Each node is changed as soon as it is planned, so checking the complete plan requires a separate pass.
             plan = replace(self, listener=NullListener()).plan()
             expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
 
@@ -148,7 +153,7 @@ class Run(RunInputs):
 
         for node_id, outcome in process_nodes(self.nodes, node_ids, sync_node, context.deadline, options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
-                # No new node is started, but those that are under way finish and must still be recorded.
+                # No more nodes are started, but the nodes in progress will finish and must still be recorded.
                 progress.stop(outcome)
                 continue
             self._record_node(progress, node_id, outcome)
@@ -170,7 +175,7 @@ class Run(RunInputs):
         return context, node_ids
 
     def _record_node(self, progress: RunProgress, node_id: str, report: NodeReport) -> None:
-        """Note a finished node at once, so that it counts even if the run is killed."""
+        """Record a finished node immediately, so that its result is preserved even if the process is killed."""
         self.listener.on_node_done(node_id, len(report.problems), has_changes=report.plan.has_changes)
         progress.add_node(node_id, report)
         if not report.plan.is_skipped and self.journal is not None:
@@ -178,7 +183,7 @@ class Run(RunInputs):
             self.journal.record_node(report.journal_entry, problems)
 
     def _store_results(self, context: RunContext, progress: RunProgress, node_ids: list[str]) -> None:
-        """Store what is written once for all nodes: the index, the tracked keys, the fingerprints and the FQDNs."""
+        """Store the node index, tracked keys, fingerprints and FQDNs after all nodes have been processed."""
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
         progress.removed_ids = self._find_removed_ids(context, plans)
@@ -191,14 +196,19 @@ class Run(RunInputs):
             for report in progress.reports
             if report.fingerprint is not None
         }
-        if is_tracked:  # Otherwise the watch would skip the nodes whose keys it has to count again.
+        # If tracking failed, do not save fingerprints. The watcher would skip nodes whose keys it needs to recount.
+        if is_tracked:
             context.records.save_fingerprints(fingerprints)
         context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
-        if self.options.within is not None:  # These are only reported. It takes a full sync to mark a node as missing.
+        # A partial sync only reports missing nodes. Only a full sync records them as missing.
+        if self.options.within is not None:
             progress.missing_ids = tuple(sorted(self.options.within.difference(node_ids), key=natural_sort_key))
 
     def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> bool:
-        """Pass on what the run has left in the files, after its last write to ConfigDB. Return whether it is stored."""
+        """Report the overrides that are now in the files to the deployment tracker. Return whether they were saved.
+
+        Call this after the sync's last write to ConfigDB.
+        """
         reports = [report for report in progress.reports if report.plan.inventory_node]
         checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
         checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
@@ -207,7 +217,7 @@ class Run(RunInputs):
         return tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
 
     def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
-        """Return the IDs of all nodes that the source has, or None if the run looked only for some."""
+        """Return the IDs of all nodes found in the source, or None if the sync was limited to selected nodes."""
         return None if self.options.is_narrowed else set(node_ids) - {plan.node for plan in plans if plan.is_silent}
 
     def _find_missing_ids(self, context: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[str, ...]:
@@ -219,14 +229,14 @@ class Run(RunInputs):
     def _find_removed_ids(self, context: RunContext, plans: list[NodePlan]) -> frozenset[str]:
         """Return the IDs of the known nodes that no longer exist. See ``store.removed_nodes``."""
         store = RemovedNodeStore(self.database, self.options.environment)
-        if self.roster is None:
+        if self.node_list is None:
             return store.load() - {plan.node for plan in plans if not plan.is_skipped}
-        return store.find_unlisted(self.roster.by_id, list_indexed_ids(context.remote.root_bookkeeping))
+        return store.find_unlisted(self.node_list.by_id, list_indexed_ids(context.remote.root_bookkeeping))
 
     def _update_inventory(
         self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: set[str] | None
     ) -> None:
-        """Add the processed nodes to the index in ConfigDB, unless the run has lost ConfigDB or its lock."""
+        """Add the processed nodes to the index in ConfigDB, unless ConfigDB has failed or the lock was lost."""
         if isinstance(progress.fatal_error, ConfigDBError | BusyError):
             return
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
@@ -263,13 +273,13 @@ class Run(RunInputs):
         return context, node_ids
 
     def _may_still_own_level(self, node: Node, listed_ids: Sequence[str]) -> bool:
-        """Return whether nothing shows that a stored node was removed or renamed (U4)."""
-        if self.roster is None:
-            # A narrowed run may not even look for the other nodes.
+        """Return whether a stored node may still use its level. This is false if it was removed or renamed."""
+        if self.node_list is None:
+            # A sync of selected nodes may not list the other nodes, so assume that they still exist.
             return self.options.is_narrowed or node.id in listed_ids
-        if node.id not in self.roster.by_id:
+        if node.id not in self.node_list.by_id:
             return False
-        current_value = self.options.addresses.get_level_value(node.id, self.roster.by_id[node.id].fqdn)
+        current_value = self.options.addresses.get_level_value(node.id, self.node_list.by_id[node.id].fqdn)
         return current_value in {None, get_innermost_value(node.levels)}
 
     def _load_inventory(self) -> Inventory:
@@ -331,7 +341,7 @@ def process_nodes(
 def _read_until_deadline(
     nodes: Nodes, node_ids: Sequence[str], deadline: Deadline
 ) -> Iterator[NodeSnapshot | NodeError | OutOfTimeError | BusyError]:
-    """Yield each node's snapshot. If the deadline or the lock forbids another node, yield that error and stop."""
+    """Yield each node's snapshot. If time runs out or the lock is lost, yield the error and stop."""
     snapshots = iter(nodes.read(node_ids))
     for _ in node_ids:
         try:

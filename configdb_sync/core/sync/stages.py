@@ -1,9 +1,10 @@
-"""A run as a stage of a Fuel deployment: which failures stop the deployment (U2, U14) and what is logged (F3, F5).
+"""The failure policy (U2, U14, F6) and log output (F3, F5, U34) of a sync that runs as a Fuel deployment stage.
 
-A stage fails only if a deploying node could otherwise get wrong values, or if ConfigDB cannot be used, and then only if
-the failure policy says so (F8). This module alone decides that; ``docs/reference/plugin.md`` has the resulting table.
+Two kinds of problem can fail a stage: a node being deployed could receive wrong values, or ConfigDB is unusable. The
+``failure_policy`` setting controls which problems actually do (F8). All of this logic is in this module, and
+``docs/reference/plugin.md`` summarizes it in a table.
 
-The log is world-readable, so it contains no values. Its last line says what to do next.
+The stage log is world-readable, so it never contains values. Its last line tells the operator what to do next.
 """
 
 from __future__ import annotations
@@ -59,9 +60,9 @@ class StageResult:
 def apply_policy_to_report(
     report: Report, stage: Stage, policy: FailurePolicy, node_statuses: Mapping[str, str] | None
 ) -> StageResult:
-    """Return the stage's exit code for a finished run, according to the failure policy.
+    """Apply the failure policy to a finished sync, and return the stage result.
 
-    ``node_statuses`` is Nailgun's status of each node, by ID. Without it, every node counts as being deployed.
+    ``node_statuses`` maps node IDs to their status in Nailgun. If it is None, all nodes are assumed to be deploying.
     """
     if not report.problems:
         return StageResult(ExitCode.OK)
@@ -84,22 +85,23 @@ def apply_policy_to_report(
 def may_cause_wrong_values(problem: ConfigDBSyncError, node: NodeReport, stage: Stage) -> bool:
     """Return whether Puppet on a node could read wrong values if the deployment continued despite a problem (F8)."""
     plan = node.plan
-    # The Hiera backend is off from the start of a deployment until the stage `main` has finished.
+    # The Hiera backend is off from the start of a deployment until the `main` stage has finished.
     reads_configdb = plan.uses_hiera_backend and stage is not Stage.PRE
     if isinstance(problem, DecisionRequiredError):
         return reads_configdb and problem.file in plan.doubtful_secret_files
-    # What remains of these two classes is a lost state, and a base file that has lost most of its keys.
+    # At this point, AmbiguousError means that sync data was lost, and UnsafeError that a base file lost most keys.
     is_damage = isinstance(problem, AmbiguousError | UnsafeError)
     is_whole_node = plan.inventory_node is None or (problem.data_source is None and problem.file is None)
     if is_damage or is_whole_node or reads_configdb:
         return True
     if problem.data_source == GLOBALS and stage is Stage.PRE:
-        return False  # Fuel is about to write it again, which repairs it. If not, `main` finds the same problem.
+        # Fuel is about to regenerate globals.yaml. If the problem persists, the `main` stage will report it.
+        return False
     is_write_missing = any(
         change.data_source == problem.data_source and change.file_action is not FileAction.NONE
         for change in plan.changes
     )
-    # If the verification has failed, ConfigDB has an override that the plan did not know of.
+    # A failed verification means that ConfigDB contains an override that is missing from the plan.
     return is_write_missing or problem.phase == "verify" or problem.file in plan.failed_override_files
 
 
@@ -126,7 +128,7 @@ def _has_fatal_node_failure(
     failed_ids: Collection[str], policy: FailurePolicy, node_statuses: Mapping[str, str] | None
 ) -> bool:
     """Return whether the policy makes the failure of any of these nodes fatal, given their statuses in Nailgun."""
-    # A node with any other status (provisioned, stopped, error) is not part of this deployment (F6).
+    # A node with any other status (provisioned, stopped, error) is not part of this deployment.
     kinds_by_status = {DEPLOYING: FailureKind.DEPLOYING, READY: FailureKind.READY}
     return any(kinds_by_status.get((node_statuses or {}).get(node_id, DEPLOYING)) in policy for node_id in failed_ids)
 
@@ -163,12 +165,12 @@ def _describe_uploaded_edits(report: Report) -> Iterator[tuple[str, str]]:
     for node in report.nodes:
         for change in node.plan.changes:
             if change.node_changes and change.data_source in node.uploaded_sources:
-                warning = f"{change.path}: uploaded changes from the node, which this deployment did not make"
+                warning = f"{change.path}: the file was changed outside this deployment, and the changes were uploaded"
                 yield node.plan.node, warning
 
 
 def _limit_lines(lines: Sequence[str], run_id: str, prefix: str = "") -> Iterator[str]:
-    """Yield the first lines, and then where to find the rest."""
+    """Yield up to ``MAX_LOGGED_PROBLEMS`` lines, followed by the command that shows any remaining lines."""
     for line in lines[:MAX_LOGGED_PROBLEMS]:
         yield shorten_message(prefix + line)
     if len(lines) > MAX_LOGGED_PROBLEMS:
@@ -176,7 +178,10 @@ def _limit_lines(lines: Sequence[str], run_id: str, prefix: str = "") -> Iterato
 
 
 def _format_override_progress(report: Report) -> str:
-    """Return the end of the ``post`` stage's last line, or nothing if no key is overridden (U34)."""
+    """Format the deployment progress of the overrides, for the last log line of the ``post`` stage.
+
+    Return an empty string if no keys are overridden.
+    """
     summary = report.deployment
     if summary is None or not _has_overridden_keys(report):
         return ""
@@ -211,24 +216,24 @@ def _format_status(result: StageResult) -> str:
     return "ok" if result.exit_code is ExitCode.OK else "failed"
 
 
-def _suggest_settlement(report: Report) -> str:
-    """Return the commands that settle a run's doubts on all of its nodes."""
+def _suggest_resolution(report: Report) -> str:
+    """Return instructions for resolving the withheld uploads and uncertain values that a sync reported."""
     sync_command = f"configdb-sync sync --env {report.environment}"
     steps = []
     if report.unsafe_digest:
         steps.append(
-            "ConfigDB keeps the old version of files that lost most of their keys: upload them with"
+            "ConfigDB keeps the old version of files that lost most of their keys: upload the new version with"
             f" `configdb-sync approve {report.unsafe_digest}` and `{sync_command}`"
         )
     hints = sorted({str(problem.hint) for problem in report.problems if isinstance(problem, UnknownOriginError)})
     if hints:
         advice = hints[0] if len(hints) == 1 else f"see `configdb-sync plan --env {report.environment}`"
-        steps.append(f"the value of an ended override stays in a file: unless a task replaces it, {advice}")
+        steps.append(f"the value of a removed override was left in a file: unless a task replaces it, {advice}")
     return "; ".join(steps)
 
 
 def _describe_success(report: Report) -> str:
-    """Return the outcome of a stage that needs no action. Only one that saw every node may say "all in sync"."""
+    """Describe a stage that requires no action. "all in sync" is used only if no node was missing or skipped."""
     does_line_continue = _has_overridden_keys(report)
     has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
     if has_omitted_nodes:
@@ -239,7 +244,7 @@ def _describe_success(report: Report) -> str:
 
 def _suggest_next_step(report: Report, result: StageResult) -> str:
     if report.problems and not report.failures:
-        return _suggest_settlement(report)
+        return _suggest_resolution(report)
     if report.exit_code is ExitCode.OK:
         return _describe_success(report)
     if any(isinstance(failure, UnsafeError) for failure in report.failures):

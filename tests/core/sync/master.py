@@ -27,7 +27,7 @@ from configdb_sync.core.sync.report.progress import NullListener, RunProgress
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import Roster
+from configdb_sync.fuel.nailgun.node_list import NailgunNodeList
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.infrastructure.store.database import Database
@@ -50,7 +50,7 @@ class Master:
 
     Attributes:
         cli: Records the client's requests, and can intercept them.
-        run_fields: Replaces fields of each ``Run``, such as its roster.
+        run_fields: Replaces fields of each ``Run``, such as its node list.
     """
 
     directory: Path
@@ -86,7 +86,7 @@ class Master:
     def use_nailgun(self, status: str = "ready", **fields: Any) -> None:
         """Let later runs see a Nailgun that has node 1. ``fields`` are those of ``NailgunNode``."""
         node = NailgunNode(1, "node-1.example.com", status, True, False, ("compute", "ceph-osd"))
-        self.run_fields["roster"] = Roster("http://nailgun", ENV, [replace(node, **fields)])
+        self.run_fields["node_list"] = NailgunNodeList("http://nailgun", ENV, [replace(node, **fields)])
 
     @property
     def nodes(self) -> DirectoryNodes:

@@ -58,18 +58,18 @@ def test_write_of_a_deployment_is_taken_for_fuels(cloud: Cloud, caplog: pytest.L
     cloud.rewrite(2, workers=77)
     with caplog.at_level(logging.DEBUG, LOGGER):
         cloud.sync(stage=Stage.PRE)
-    assert "astute.yaml: changed, and has no marker; its values are taken for Fuel's" in caplog.text
-    assert "overridden keys: 1 taken for Fuel's" in caplog.text
-    assert "hand edit" not in caplog.text
+    assert "astute.yaml: changed, and has no override marker; its values are attributed to Fuel" in caplog.text
+    assert "overridden keys: 1 attributed to Fuel" in caplog.text
+    assert "manual edit" not in caplog.text
 
 
 def test_end_of_an_override_and_an_unchanged_node(cloud: Cloud, explain: Explain) -> None:
     override_workers(cloud)
     cloud.env.overrides.unset("workers", node=2)
     log = explain()
-    assert "astute.yaml: as the last sync left it; no new values" in log
-    assert "overridden keys: 1 ours" in log
-    assert "own values must be put back" in log
+    assert "astute.yaml: unchanged since the last sync; no new base values" in log
+    assert "overridden keys: 1 written by configdb-sync" in log
+    assert "base values must be restored" in log
     assert "no upload, because ConfigDB is up to date; no write" in log
     assert re.fullmatch("node 2: skipped: .* unchanged .*", explain())
 
@@ -79,9 +79,9 @@ def test_value_of_unknown_origin(cloud: Cloud, explain: Explain) -> None:
     cloud.rewrite(2, workers=40)
     log = explain()
     assert "1 of unknown origin" in log
-    assert "only its marker" in log
+    assert "marker is out of date" in log
     cloud.env.overrides.unset("workers", node=2)
-    assert "until you accept one: 1" in explain()
+    assert "until you choose between the node and ConfigDB: 1" in explain()
 
 
 def test_files_that_are_left_alone(cloud: Cloud, explain: Explain) -> None:
@@ -89,7 +89,7 @@ def test_files_that_are_left_alone(cloud: Cloud, explain: Explain) -> None:
     cloud.write(2, "stray", {"a": 1})
     log = explain()
     assert "globals.yaml: stopped by an error" in log
-    assert "stray.yaml: left alone" in log
+    assert "stray.yaml: ignored" in log
     assert "CANARY" not in log
 
 
@@ -129,22 +129,24 @@ def test_first_sync_of_a_node(cloud: Cloud, caplog: pytest.LogCaptureFixture) ->
     cloud.add_node(3)
     with caplog.at_level(logging.DEBUG, LOGGER):
         cloud.sync(node=3)
-    assert "astute.yaml: has no record; its values are taken for Fuel's" in caplog.text
+    assert "astute.yaml: has no sync record; its values are attributed to Fuel" in caplog.text
     assert "the node's first sync" in caplog.text
     assert "astute.yaml: upload, because ConfigDB has no values yet" in caplog.text
 
 
 def test_edit_that_is_kept_and_then_undone(cloud: Cloud, explain: Explain) -> None:
     cloud.edit(2, "astute", "workers: 2", "workers: 77")
-    assert "astute.yaml: no upload, because this run leaves the changes on the node" in explain(node_changes="keep")
-    assert "any hand edits are to be undone" in explain(node_changes="undo")
+    assert "astute.yaml: no upload, because this sync ignores the changes made on the node" in explain(
+        node_changes="keep"
+    )
+    assert "any manual edits will be undone" in explain(node_changes="undo")
     assert cloud.read(2)["workers"] == 2
 
 
 def test_kept_edit_of_which_a_rule_needs_a_part(cloud: Cloud, explain: Explain) -> None:
     cloud.env.overrides.set("extra.ours", 1, node=2, new_key=True)
     cloud.edit(2, "astute", "workers: 2", "workers: 77\nextra: {own: 1}")
-    assert "astute.yaml: upload in part" in explain(node_changes="keep")
+    assert "astute.yaml: partial upload" in explain(node_changes="keep")
     stored = cloud.call_api("GET", 2, "values")
     assert (stored["workers"], stored["extra"]) == (2, {"own": 1})
 
@@ -160,7 +162,7 @@ def test_file_that_exists_only_for_an_override(cloud: Cloud, explain: Explain) -
     cloud.path(2, "globals").unlink()
     assert "globals.yaml: missing" in explain()
     cloud.put_overrides(2, "globals", {})
-    assert "remove, because we created it for overrides that have ended" in explain()
+    assert "remove, because the file was created for overrides that are no longer active" in explain()
     assert not cloud.path(2, "globals").exists()
 
 
@@ -169,14 +171,14 @@ def test_marker_whose_records_are_lost(cloud: Cloud, explain: Explain) -> None:
     cloud.call_api("PUT", 2, "values", {}, source="bookkeeping")
     cloud.close()
     delete_local_records(cloud.command_line)
-    assert "its marker names overrides whose records are lost" in explain()
+    assert "its override marker lists overrides that are missing from the sync records" in explain()
 
 
 def test_edit_that_a_stage_finds_to_agree_with_fuel(cloud: Cloud, explain: Explain) -> None:
     cloud.write(2, "globals", {"workers": 1})
     cloud.sync()
     cloud.edit(2, "globals", "workers: 1", "workers: 2")
-    assert "taken for Fuel's, because Fuel has the same ones" in explain(stage=Stage.PRE)
+    assert "attributed to Fuel, because they match Fuel's data" in explain(stage=Stage.PRE)
 
 
 def test_hand_edit_does_not_settle_a_value_of_unknown_origin(cloud: Cloud, explain: Explain) -> None:
@@ -184,7 +186,7 @@ def test_hand_edit_does_not_settle_a_value_of_unknown_origin(cloud: Cloud, expla
     cloud.rewrite(2, workers=40)
     cloud.sync()
     cloud.edit(2, "astute", "workers: 40", "workers: 77")
-    assert "1 taken for a hand edit and discarded" in explain()
+    assert "1 discarded as a manual edit" in explain()
     cloud.env.overrides.unset("workers", node=2)
-    assert "until you accept one: 1" in explain()
+    assert "until you choose between the node and ConfigDB: 1" in explain()
     assert cloud.read(2)["workers"] == 40

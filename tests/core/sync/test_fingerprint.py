@@ -210,7 +210,7 @@ def test_skipped_node_has_the_notes_of_its_written_file(master: Master, parsed_f
     parsed_file_sizes.clear()
     (node,) = master.sync().nodes
     assert parsed_file_sizes == []
-    assert node.plan.notes == ("globals.yaml: duplicate key a on lines 2 and 3; the last wins",)
+    assert node.plan.notes == ("globals.yaml: duplicate key a on lines 2 and 3; the last value is used",)
 
 
 def test_messages_about_a_change_are_not_repeated(master: Master) -> None:

@@ -158,7 +158,7 @@ def test_records_from_another_source_are_kept(cli: CommandLine, nodes_dir: Path,
     other_nodes_dir = create_node_trees(tmp_path / "other", "1", "2")
     result = cli("node", "forget", "--env", 5, "--from", other_nodes_dir, "--delete")
     assert result.code == ExitCode.OK
-    assert f"also known from directory:{nodes_dir}" in result.out
+    assert f"also synced from directory:{nodes_dir}" in result.out
     assert get_stored_json(cli, "3", "astute") == "{}"
     sync(cli, nodes_dir)  # The node still exists there, and has its record.
     assert get_stored_json(cli, "3", "astute") != "{}"
@@ -299,5 +299,5 @@ def test_named_node_of_another_directory_is_not_taken_for_gone(
     cli.pop_writes()
     result = cli("node", "forget", 9, "--env", 5, "--delete")
     assert result.code == ExitCode.USAGE
-    assert "cannot confirm" in result.err
+    assert "not enough to confirm" in result.err
     assert cli.pop_writes() == []

@@ -81,7 +81,7 @@ def test_override_in_a_changed_file_is_ambiguous(cli: CommandLine, nodes_dir: Pa
         result = cli("sync", "--env", 6, "--from", nodes_dir)
         assert result.code == ExitCode.PARTIAL, result.out
         assert get_nova_values(cli, 6)["debug"] is False
-        assert "the override of nova.debug has ended" in result.out
+        assert "the override of nova.debug was removed" in result.out
         assert file.read_bytes() == before
 
 
@@ -165,7 +165,7 @@ class TestAfterAFailedFirstSync:
         apply_override(cli, nodes_dir, "astute", "nova.debug")
         move_node(nodes_dir, 5, 6)
         sync_until_configdb_fails(cli, nodes_dir, write_count)
-        assert "the override of nova.debug has ended" in cli("sync", "--env", 6, "--from", nodes_dir).out
+        assert "the override of nova.debug was removed" in cli("sync", "--env", 6, "--from", nodes_dir).out
         result = cli("sync", "--env", 6, "--from", nodes_dir, f"--accept-{side}")
         assert result.code == ExitCode.OK, result.out
         assert get_nova_values(cli, 6)["debug"] is value
@@ -203,7 +203,7 @@ def test_failed_sync_elsewhere_does_not_let_an_emptied_configdb_remove_an_overri
     move_node(nodes_dir, 6, 5)
     for path in cli.state.glob("configdb.sqlite*"):
         path.unlink()
-    assert "ConfigDB has no data of this node" in cli("sync", "--env", 5, "--from", nodes_dir).out
+    assert "ConfigDB has no data for this node" in cli("sync", "--env", 5, "--from", nodes_dir).out
 
 
 @pytest.mark.parametrize("failpoint", ["before-upload:1", "after-upload:1", "after-upload:2", "before-record:1"])

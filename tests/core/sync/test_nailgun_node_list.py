@@ -1,4 +1,4 @@
-"""U4, U14: with Nailgun configured, its roster verifies, selects and skips nodes."""
+"""U4, U14: with Nailgun configured, its node list verifies, selects and skips nodes."""
 
 from __future__ import annotations
 

@@ -94,7 +94,7 @@ def test_release_determines_the_layout(data: dict[str, Any], layout: Layout) -> 
 def upload_from_nailgun(master: Master, data: dict[str, Any]) -> Report:
     master.use_nailgun()
     unused_client: Any = None
-    nodes = NailgunNodes(unused_client, master.run_fields["roster"])
+    nodes = NailgunNodes(unused_client, master.run_fields["node_list"])
     nodes.data = {"1": data}
     return replace(master.build_run(), nodes=nodes, source=NailgunSource(nodes)).sync()
 

@@ -205,7 +205,7 @@ def test_emptied_configdb_removes_no_override_until_it_is_accepted(cloud: Cloud)
     cloud.call_api("PUT", 1, "overrides", {}, source="bookkeeping")
     result = cloud.cli("sync")
     assert (result.code != 0, cloud.read(1)["workers"]) == (True, 4)
-    assert "ConfigDB has no data of this node" in result.out
+    assert "ConfigDB has no data for this node" in result.out
     assert cloud.cli("sync", "--node", 1, "--accept-configdb").code == 0
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
@@ -219,5 +219,5 @@ def test_new_master_without_etags_distrusts_empty_values(cloud: Cloud) -> None:
     cloud.close()
     delete_local_records(cloud.command_line)
     files = snapshot_contents(cloud.root)
-    assert "the node's own values are lost; it was not synced" in str(cloud.env.sync())
+    assert "base values are lost; the file was not synced" in str(cloud.env.sync())
     assert (snapshot_contents(cloud.root), cloud.call_api("GET", 1, "values")) == (files, {})

@@ -59,7 +59,7 @@ def test_node_that_claims_a_role_does_not_get_its_overrides(cloud: Cloud, claime
     result = cloud.cli("watch")
     assert result.code == ExitCode.DRIFT
     assert "role-mismatch" in result.out
-    assert f"they add {claimed_role}" in result.out
+    assert f"the files add {claimed_role}" in result.out
     cloud.rewrite(2, roles=["compute"])
     cloud.sync()
     assert "role-mismatch" not in cloud.cli("watch").out

@@ -1,4 +1,5 @@
-"""The second step of a sync: find out who wrote each value in a node's files, and so which are the node's own.
+"""The second step of a sync: determine who wrote each value in a node's files, to tell base values from overrides.
 
-``documents`` has the flow. ``origin`` decides for the overridden keys, and ``hand_edits`` for all others.
+``documents`` coordinates this step. ``origin`` handles the overridden keys, and ``manual_edits`` handles all other
+keys.
 """

@@ -1,4 +1,7 @@
-"""A node's document, and the values in it that are the node's own (U18). This module does no I/O."""
+"""Derive the base values of a node's file, which are its contents without overrides (U18).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +23,15 @@ from configdb_sync.infrastructure.store.records import Record
 
 @dataclass(frozen=True)
 class SourceDocument:
-    """One document as read from the source, before it is compared with ConfigDB.
+    """A document as read from a node or from Nailgun, before it is compared with ConfigDB.
 
     Attributes:
-        is_new_node: Nothing of the node has been uploaded yet.
-        has_node_records: A run is known to have seen the node's files. An upload from Nailgun leaves no records.
-        is_deploying: Nailgun is deploying the node, or is not configured.
-        unrecorded_keys: The keys that the marker names, and that no stored record has.
-        ambiguous_leaves: The marked leaves that neither a reliable record nor an override explains.
+        is_new_node: Whether the node's data has never been uploaded.
+        has_node_records: Whether sync records exist for the node's files. An upload from Nailgun does not create any.
+        is_deploying: Whether Nailgun is deploying the node. Also true if Nailgun is not configured.
+        unrecorded_keys: The keys that are listed in the file's marker comment but missing from the sync records.
+        ambiguous_leaves: The keys that are marked as overridden, but match neither a reliable sync record nor an
+            existing override.
     """
 
     data_source: str
@@ -44,24 +48,31 @@ class SourceDocument:
 
     @property
     def marker(self) -> Marker:
-        """The file's marker, or an empty one."""
+        """The marker comment that lists the file's overridden keys, or an empty marker if the file has none."""
         return (self.document and self.document.marker) or Marker()
 
     @property
     def matches_record(self) -> bool:
-        """Whether the file is exactly as the last run left it. A record that was recovered cannot show that."""
+        """Whether the file is unchanged since the last sync.
+
+        Always false if the sync record had to be reconstructed.
+        """
         record = self.record
         return record is not None and bool(record.values_digest) and self.file_digest in record.file_digests
 
     @property
     def is_rewritten(self) -> bool:
-        """Whether a program has written the whole file since the last run: it has changed, and has no marker."""
+        """Whether another program has rewritten the whole file since the last sync.
+
+        This is assumed if the file has changed and does not contain a marker comment.
+        """
         return not self.matches_record and (self.document is None or self.document.marker is None)
 
     def lacks_override(self, leaf: OverriddenLeaf) -> bool:
-        """Return whether the marker shows that a recorded leaf is not overridden in this version of the file.
+        """Return whether an override is in the sync record but, according to the marker comment, not in the file.
 
-        After a write that failed or was killed, the record has the overrides of both the old and the new version.
+        This can happen after a failed or interrupted write, when the sync record lists the overrides of both the old
+        and the new version of the file.
         """
         is_unconfirmed = self.record is not None and len(self.record.file_digests) > 1
         is_unmarked = bool(self.marker.keys) and not any(is_overlapping(leaf.path, key) for key in self.marker.keys)
@@ -69,17 +80,17 @@ class SourceDocument:
 
     @property
     def uploaded_digest(self) -> str | None:
-        """The digest of the values that the last run uploaded, or None without a record."""
+        """The digest of the values that the last sync uploaded, or None if there is no sync record."""
         return None if self.record is None else self.record.values_digest
 
     @property
     def values_before_edits(self) -> Mapping[KeyPath, JsonOrAbsent]:
-        """The earlier value of each leaf whose edit a previous run has uploaded."""
+        """The original values of manually edited keys, for edits that an earlier sync uploaded."""
         return {} if self.record is None else self.record.values_before_edits
 
     @property
     def file_values(self) -> Document:
-        """The data in the file, with any overrides. A missing file has none."""
+        """The data in the file, including overrides. It is empty if the file is missing."""
         return {} if self.document is None else self.document.values
 
     @property
@@ -90,16 +101,17 @@ class SourceDocument:
 
 @dataclass(frozen=True)
 class NodeValues:
-    """The node's own values in one document: its file without the overrides that earlier runs wrote to it.
+    """The base values of one file on a node: its contents without the overrides that earlier syncs wrote.
 
     Attributes:
-        unknown_leaves: The overridden leaves whose value may be Fuel's own by now, with that value.
-        edited_leaves: The overridden leaves that a person has changed. ``values`` ignores these changes.
-        taken_over_leaves: The overridden leaves whose value has become Fuel's own, with that value.
-        is_changed_on_node: The values differ from the stored ones because the file has changed, not by a deployment.
-        kept_values: If the changes on the node are not uploaded, the values with them. ``values`` are the stored ones.
-        values_before_edits, awaits_regeneration: As in ``Record``.
-        origins: Who wrote each overridden leaf. Only the debug log uses this.
+        unknown_leaves: The overridden keys for which Fuel may since have set the same value, mapped to that value.
+        edited_leaves: The overridden keys that were edited manually. These edits are not included in ``values``.
+        taken_over_leaves: The overridden keys for which Fuel is known to have set the same value, mapped to that value.
+        is_changed_on_node: Whether the values differ from ConfigDB because the file changed outside a deployment.
+        kept_values: Set if changes made on the node remain in the file but are not uploaded. It then contains the
+            values with those changes, and ``values`` contains the values from ConfigDB.
+        values_before_edits, awaits_regeneration: See ``Record``.
+        origins: Who wrote each overridden key. This is used only for the debug log.
     """
 
     source: SourceDocument
@@ -116,34 +128,35 @@ class NodeValues:
 
     @property
     def values_in_file(self) -> Mapping[str, Json]:
-        """What the file would hold without overrides."""
+        """The file's contents without overrides, including any changes that are not uploaded."""
         return self.values if self.kept_values is None else self.kept_values
 
 
 def derive_node_values(
     source: SourceDocument, accept: Accept = Accept.NEITHER, ambiguity_winner: Accept = Accept.NEITHER
 ) -> NodeValues:
-    """Return the node's own values: what its file would hold if no run had written an override to it (U18).
+    """Return a file's base values: the data it would contain if no sync had written overrides to it.
 
-    These values are uploaded, so an override must never get into them: it could not be removed again. For each leaf
-    that we had overridden, ``find_origin`` says who wrote its present value. Everything else is the node's own.
+    The base values are uploaded to ConfigDB. They must never include an override, because that override could then no
+    longer be removed. For each overridden key, ``find_origin`` determines who wrote the current value. All other keys
+    are taken from the file as they are.
 
-    For example, we wrote the port 3307 in place of 3306, and someone has since edited the port and the host. The edit
-    of the overridden port is set aside, and that of the host counts:
+    In this example, a sync replaced port 3306 with 3307, and someone then edited both the port and the host. The edited
+    host becomes a base value. The port is overridden, so its edit is only reported:
 
     >>> from configdb_sync.basics.hiera.documents import HieraReader
     >>> from configdb_sync.infrastructure.store.records import OverriddenKey
     >>> state = OverriddenKey({"host": "a", "port": 3306}, written_values=({"host": "a", "port": 3307},))
     >>> record = Record(values_digest="", file_digests=(), overridden={"db": state})
     >>> file = HieraReader().read(b"db: {host: b, port: 9999}")
-    >>> own = derive_node_values(SourceDocument("astute", "astute.yaml", None, file, record))
-    >>> own.values, [leaf.path for leaf in own.edited_leaves]
+    >>> base = derive_node_values(SourceDocument("astute", "astute.yaml", None, file, record))
+    >>> base.values, [leaf.path for leaf in base.edited_leaves]
     ({'db': {'host': 'b', 'port': 3306}}, [('db', 'port')])
 
     Args:
-        source: The document. A missing file has no values (U23).
-        accept: Settles the leaves of unknown origin (U36).
-        ambiguity_winner: Settles the ambiguous leaves; see ``lost_records``.
+        source: The document. A missing file is treated as empty (U23).
+        accept: Which side wins for a value of unknown origin (U36).
+        ambiguity_winner: Which side wins for the keys in ``source.ambiguous_leaves``. See ``lost_records``.
     """
     file, record, evidence = source.document, source.record, source.evidence
     if file is None:
@@ -156,16 +169,16 @@ def derive_node_values(
                 continue
             was_unknown = leaf.path in state.unknown_leaves
             if leaf.path in source.ambiguous_leaves:
-                # Nailgun may well have the own value, but that does not show that anyone has ended the override.
+                # Even if Nailgun can supply the base value, that does not prove that the override was removed.
                 leaves.add(leaf, Origin.UNKNOWN, evidence, ambiguity_winner, was_unknown=was_unknown)
             else:
                 origin = find_origin(leaf, evidence, was_unknown=was_unknown)
                 leaves.add(leaf, origin, evidence, accept, was_unknown=was_unknown)
-    if not leaves.own_values:
-        # ``_has_nothing_to_merge`` recognizes the file's own mapping by identity, so it must not be copied.
+    if not leaves.base_values:
+        # Do not copy the mapping: ``_has_nothing_to_merge`` compares it with ``file.values`` by identity.
         return NodeValues(source, file.values, file.digest)
-    own_blocks = {key: state.node_value for key, state in overridden.items()}
-    values = replace_leaves(file.values, leaves.own_values, own_blocks)
+    base_blocks = {key: state.node_value for key, state in overridden.items()}
+    values = replace_leaves(file.values, leaves.base_values, base_blocks)
     return NodeValues(
         source,
         values,
@@ -179,9 +192,9 @@ def derive_node_values(
 
 @dataclass(repr=False)
 class _AttributedLeaves:
-    """The own value of every overridden leaf, and the leaves that ``NodeValues`` reports."""
+    """Collects the base value of each overridden key, and classifies the keys for ``NodeValues``."""
 
-    own_values: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
+    base_values: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
     unknown: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
     origins: list[Origin] = field(default_factory=list)
     edited: list[OverriddenLeaf] = field(default_factory=list)
@@ -190,13 +203,13 @@ class _AttributedLeaves:
     def add(
         self, leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept, *, was_unknown: bool
     ) -> None:
-        """Choose the node's own value of a leaf according to who wrote the file's."""
+        """Record the base value of an overridden key, depending on who wrote the value in the file."""
         self.origins.append(origin)
-        self.own_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept)
+        self.base_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept)
         if origin is Origin.PERSON:
             self.edited.append(leaf)
             if was_unknown:
-                # An edit reveals nothing about the value that it replaced, so the doubt about that one remains.
+                # The origin of the value before the edit was unknown, and the edit does not resolve that.
                 self.unknown[leaf.path] = leaf.written_values[-1]
         elif origin is Origin.FUEL and leaf.is_unchanged:
             self.taken_over[leaf.path] = leaf.file_value
@@ -205,11 +218,12 @@ class _AttributedLeaves:
 
 
 def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept) -> JsonOrAbsent:
-    """Return the node's own value of an overridden leaf."""
+    """Return the base value of an overridden key."""
     if origin is Origin.FUEL or (origin is Origin.UNKNOWN and accept is Accept.NODE):
         return leaf.file_value
     if origin is Origin.COPY:
-        # Without the override, the task would have copied the base file's own value, which may have changed.
+        # Without the override, the task would have copied Fuel's value from the base file. Read that value again,
+        # because it may have changed.
         base_value = evidence.get_fuel_value(leaf.path)
         if base_value is not ABSENT or leaf.file_value is ABSENT:
             return base_value
@@ -217,7 +231,7 @@ def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence,
 
 
 def compute_values_digest(values: Document, file: HieraDocument | None) -> str:
-    """Return the digest of ``values``, reusing the file's digest of each value that is the same object."""
+    """Return the digest of ``values``, reusing the precomputed digests of any blocks shared with ``file``."""
     file_digests = {} if file is None else file.key_digests
     file_values = {} if file is None else file.values
     return combine_digests(

@@ -1,4 +1,4 @@
-"""Find the node's own values in each of its documents."""
+"""Determine the base values (the values without overrides) of each of a node's documents (U2, U21)."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from configdb_sync.core.sync.attribute.base_values import (
     derive_node_values,
 )
 from configdb_sync.core.sync.attribute.evidence import collect_evidence
-from configdb_sync.core.sync.attribute.hand_edits import handle_node_changes, is_globals_due
 from configdb_sync.core.sync.attribute.lost_records import (
     attach_record,
     check_node_is_stored,
-    has_lost_own_values,
+    has_lost_base_values,
     remove_unrecorded_overrides,
 )
+from configdb_sync.core.sync.attribute.manual_edits import handle_node_changes, is_globals_due
 from configdb_sync.core.sync.attribute.origin import Evidence
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept, RunOptions
@@ -36,10 +36,13 @@ from configdb_sync.errors import AmbiguousError
 
 
 def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeValues]:
-    """Return the node's own values by data source, without the documents that fail or that this run must skip.
+    """Return the node's base values by data source, omitting documents that fail to load or must be skipped.
 
-    The base files come first, because tasks make the others from them (U36). Raises ``AmbiguousError`` if ConfigDB has
-    lost the node (R8).
+    The base files, such as ``astute.yaml``, are processed first, because tasks generate the other files from them
+    (U36).
+
+    Raises:
+        AmbiguousError: ConfigDB has lost the node's data (R8).
     """
     context = node.context
     base_paths = {name: path for name, path in paths.items() if path in node.base_documents}
@@ -54,44 +57,47 @@ def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeVa
     other_paths = {name: path for name, path in paths.items() if name not in base_paths}
     loaded |= node.run_for_each_source(other_paths, lambda name: _load_document(node, evidence, name, paths[name]))
     _check_empty_values(node)
-    if node.options.accept is not Accept.CONFIGDB and any(_has_our_overrides(node, own) for own in loaded.values()):
+    if node.options.accept is not Accept.CONFIGDB and any(
+        _has_our_overrides(node, node_values) for node_values in loaded.values()
+    ):
         check_node_is_stored(node.remote, node.id, node.options.environment)
     return {name: loaded[name] for name in paths if name in loaded}
 
 
 def _check_empty_values(node: OpenNode) -> None:
-    """Fail the whole node if a file was refused for lack of values that only an unconfirmed response shows (R8).
+    """Fail the whole node if a file was rejected because ConfigDB unexpectedly returned no values for it.
 
-    Rules are rendered on the values of all documents, so they would move to the node's other files.
+    This applies only to servers without ETags, whose empty responses cannot be confirmed. Rules are rendered from the
+    values of all documents, so continuing would move the file's overrides to the node's other files.
     """
     for problem in () if node.remote.has_etags else node.plan.problems:
-        is_refused = isinstance(problem, AmbiguousError) and not node.remote.get_values(problem.data_source or "")
-        if is_refused and node.remote.ledger.synced:
+        is_rejected = isinstance(problem, AmbiguousError) and not node.remote.get_values(problem.data_source or "")
+        if is_rejected and node.remote.ledger.synced:
             raise problem.detach()
 
 
 def _has_our_overrides(node: OpenNode, node_values: NodeValues) -> bool:
-    """Return whether a file contains overrides that runs in this environment wrote."""
+    """Return whether a file contains overrides written by a sync of this environment."""
     source = node_values.source
-    is_recorded = node.supports_writes and node.records.has_own_overrides(source.data_source)
+    is_recorded = node.supports_writes and node.records.has_overrides_from_environment(source.data_source)
     return is_recorded and source.document is not None and source.document.digest != node_values.digest
 
 
 def _load_document(node: OpenNode, evidence: Evidence, data_source: str, path: str) -> NodeValues | None:
-    """Parse a document and derive the node's own values. Return None if this run must skip it."""
+    """Parse a document and derive its base values. Return None if this sync must skip the document."""
     remote = node.remote
     node.context.remote.check_owner_active(data_source)
     read_error = node.snapshot.find_error(path)
     if read_error is not None:
         raise read_error.detach()
     if node.options.stage is Stage.PRE and path not in node.snapshot.files:
-        # The deployment may still write the file (U2).
+        # The deployment may still write the file.
         if (
             remote.get_values_digest(data_source) != EMPTY_DIGEST
             or remote.get_effective_digest(data_source) != EMPTY_DIGEST
         ):
             node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
-        log_step(node.id, path, "left to the main stage, because it does not exist yet")
+        log_step(node.id, path, "deferred to the main stage, because it does not exist yet")
         return None
     source = _read_source(node, evidence, data_source, path)
     if node.supports_writes:
@@ -99,15 +105,18 @@ def _load_document(node: OpenNode, evidence: Evidence, data_source: str, path: s
     else:
         node_values, notes = _derive_nailgun_values(source, remote)
     node.plan.notes += notes
-    # Fetch these now, so that a failure counts against this document alone.
+    # Fetch the data now, so that an error fails only this document and not the whole node.
     remote.get_outer_levels(data_source)
     remote.get_overrides(data_source)
     return node_values
 
 
 def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str) -> SourceDocument:
-    """Parse a file, and add its record and the evidence of who wrote it. ``evidence`` is what files share."""
-    stage, roster = node.options.stage, node.context.run.roster
+    """Parse a file, and attach its sync record and the evidence about who wrote its values.
+
+    ``evidence`` contains the facts that several files have in common. Facts about this file are added to a copy.
+    """
+    stage, node_list = node.options.stage, node.context.run.node_list
     source = SourceDocument(
         data_source,
         path,
@@ -115,13 +124,13 @@ def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str
         node.parse_file(path),
         is_new_node=node.is_new,
         has_node_records=bool(node.records.local),
-        is_deploying=roster is None or roster.is_deploying(node.id),
+        is_deploying=node_list is None or node_list.is_deploying(node.id),
         evidence=replace(evidence, is_globals=data_source == GLOBALS),
     )
     if node.supports_writes:
         source = attach_record(source, node.records, node.remote, is_stage=stage is not None)
 
-    # Only the record shows whether the file is rewritten, so the evidence is completed after it.
+    # Detecting a rewritten file requires the sync record, so this must come after attaching it.
     is_regenerated = stage is Stage.MAIN and source.is_rewritten and is_globals_due(source)
     evidence = replace(source.evidence, is_rewritten=source.is_rewritten, is_regenerated=is_regenerated)
     return replace(source, evidence=evidence)
@@ -130,12 +139,12 @@ def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str
 def derive_file_values(
     source: SourceDocument, remote: RemoteNode, options: RunOptions, rules: RunRules
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Return a file's values without the overrides that earlier runs wrote to it, and notes for the plan (U18, U36).
+    """Return a file's base values, together with any notes for the sync plan (U18, U36).
 
-    Raises ``AmbiguousError`` if it has overrides of which nothing else is known.
+    Raises ``AmbiguousError`` if the file contains overrides whose base values have been lost.
     """
     _prefetch_effective_data(source, remote, rules.rule_set)
-    if has_lost_own_values(source, remote):
+    if has_lost_base_values(source, remote):
         return remove_unrecorded_overrides(source, options, rules.masker), ()
     node_values = derive_node_values(source, options.accept, options.ambiguity_winner)
     node_values = replace(node_values, awaits_regeneration=options.stage is not Stage.MAIN and is_globals_due(source))
@@ -151,16 +160,17 @@ def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_se
     if record is None:
         remote.infer_digests_from_effective(data_source, None)
     elif document is not None and record.is_plain and document.digest == record.values_digest:
-        # Effective data does not reveal an override that equals the node's value, but rendering must know about it.
+        # An override that equals the base value is invisible in the effective data. Rendering rules requires the exact
+        # overrides, so do not infer them if any rule is involved.
         has_rules = any(rule.key[0] in document.values for rule in (*rule_set.rules, *rule_set.stable_rules))
         has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.blocks)
         remote.infer_digests_from_effective(data_source, None if has_rules or has_blocks else record.values_digest)
 
 
 def _derive_nailgun_values(source: SourceDocument, remote: RemoteNode) -> tuple[NodeValues, tuple[str, ...]]:
-    """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file (U21).
+    """Return Nailgun's data, but keep ConfigDB's values for keys that are overridden in the node's file.
 
-    If the records are lost, those are the only copy of the node's own values.
+    If the sync records are lost, ConfigDB has the only copy of the base values of these keys.
     """
     data_source, file_values = source.data_source, source.file_values
     synced_keys = [entry for entry in remote.ledger.synced if entry.data_source == data_source]
@@ -172,14 +182,14 @@ def _derive_nailgun_values(source: SourceDocument, remote: RemoteNode) -> tuple[
     if all(is_json_equal(file_values.get(key), values.get(key)) for key in overridden_keys):
         return node_values, ()
     keys_text = ", ".join(sorted(overridden_keys))
-    note = f"{data_source}: kept the node's own values of {keys_text}, which are overridden in its file"
+    note = f"{data_source}: kept the stored values of {keys_text}, which are overridden in the node's file"
     return node_values, (note,)
 
 
 def fetch_outdated_values(documents: Mapping[str, NodeValues], remote: RemoteNode) -> dict[str, Document]:
-    """Return ConfigDB's values of each document whose own values on the node are different."""
+    """Fetch the values from ConfigDB for each document whose base values have changed on the node."""
     return {
         name: remote.get_values(name)
-        for name, own in documents.items()
-        if own.kept_values is not None or own.digest != remote.get_values_digest(name)
+        for name, node_values in documents.items()
+        if node_values.kept_values is not None or node_values.digest != remote.get_values_digest(name)
     }

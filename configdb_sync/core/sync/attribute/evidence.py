@@ -1,4 +1,7 @@
-"""Collect what a node's base files say about the files that tasks compute from them (U36)."""
+"""Collect facts from a node's base files that help to determine who wrote a value in a generated file (U36).
+
+Base files, such as ``astute.yaml``, come from Fuel. Tasks generate other files, such as ``globals.yaml``, from them.
+"""
 
 from __future__ import annotations
 
@@ -15,27 +18,39 @@ from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_lea
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 
 _NODE_LISTS = frozenset({"nodes", "network_metadata"})
-"""These blocks have no secrets. They grow with the cloud, so comparing them on every node would take quadratic time."""
+"""The blocks to skip when searching for changed secrets.
+
+They contain no secrets and grow with the number of nodes, so comparing them on every node would take quadratic time.
+"""
 
 
 def collect_evidence(base_documents: Sequence[NodeValues], remote: RemoteNode, masker: Masker) -> Evidence:
-    """Return the evidence that all computed files of a node share. Its loaders may raise ``ConfigDBError``."""
+    """Return the evidence that applies to all of a node's generated files.
+
+    The result loads some data lazily, so its ``load_*`` functions may raise ``ConfigDBError``.
+    """
     has_new_inputs = any(
-        own.source.uploaded_digest not in {None, own.digest} and not own.is_changed_on_node for own in base_documents
+        node_values.source.uploaded_digest not in {None, node_values.digest} and not node_values.is_changed_on_node
+        for node_values in base_documents
     )
     return Evidence(
-        load_fuel_values=lambda: [own.values_in_file for own in base_documents],
-        base_overrides=[own.source.record.overridden for own in base_documents if own.source.record],
+        load_fuel_values=lambda: [node_values.values_in_file for node_values in base_documents],
+        base_overrides=[
+            node_values.source.record.overridden for node_values in base_documents if node_values.source.record
+        ],
         load_base_versions=partial(iter_versions, base_documents, remote),
         load_retired_secrets=cache(partial(_list_retired_secrets, base_documents, remote, masker)),
         load_overridden_secrets=cache(lambda: list(_iter_overridden_secrets(base_documents, masker))),
         has_new_inputs=has_new_inputs,
-        doubtful_base_keys=[key for own in base_documents for key in own.unknown_leaves],
+        uncertain_base_keys=[key for node_values in base_documents for key in node_values.unknown_leaves],
     )
 
 
 def iter_versions(documents: Iterable[NodeValues], remote: RemoteNode) -> Iterator[Document]:
-    """Yield documents, old and new, with and without overrides. One may hold a copy of a secret in another."""
+    """Yield every known version of the documents: old and new, with and without overrides.
+
+    Masking needs all versions, because a secret from one version may have been copied into another.
+    """
     for node_values in documents:
         source = node_values.source
         yield node_values.values
@@ -48,19 +63,19 @@ def iter_versions(documents: Iterable[NodeValues], remote: RemoteNode) -> Iterat
 
 
 def _iter_overridden_secrets(documents: Sequence[NodeValues], masker: Masker) -> Iterator[tuple[KeyPath, str]]:
-    """Yield the key and the text of each secret that earlier runs wrote in place of one of Fuel's."""
+    """Yield the key and the override value of each Fuel secret that an earlier sync has overridden."""
     for node_values in documents:
         source = node_values.source
         for key, state in source.record.overridden.items() if source.record else ():
             for path, _, _, written_value in iter_written_leaves(key, state):
-                own_value = get_value(node_values.values_in_file, path)
-                are_texts = all(isinstance(value, str) and value for value in (own_value, written_value))
-                if are_texts and own_value != written_value and masker.is_secret(path):
+                base_value = get_value(node_values.values_in_file, path)
+                are_strings = all(isinstance(value, str) and value for value in (base_value, written_value))
+                if are_strings and base_value != written_value and masker.is_secret(path):
                     yield path, written_value
 
 
 def _list_retired_secrets(documents: Sequence[NodeValues], remote: RemoteNode, masker: Masker) -> list[RetiredSecret]:
-    """Return the secrets that Fuel has replaced in these documents since the last run, or may have replaced."""
+    """Return the secrets that Fuel has changed, or may have changed, in these documents since the last sync."""
     successors = {
         old: new
         for document in documents
@@ -73,18 +88,21 @@ def _list_retired_secrets(documents: Sequence[NodeValues], remote: RemoteNode, m
 def _iter_replaced_leaves(
     node_values: NodeValues, remote: RemoteNode
 ) -> Iterator[tuple[KeyPath, JsonOrAbsent, JsonOrAbsent]]:
-    """Yield the path and the old and new own value of each changed leaf. If it is in doubt, the new one is absent."""
+    """Yield ``(path, old value, new value)`` for each base value that has changed.
+
+    The new value is ``ABSENT`` if it is uncertain whether the base value has changed.
+    """
     source = node_values.source
     values = node_values.values_in_file
     old_blocks = dict(node_values.values)
     if remote.get_values_digest(source.data_source) != node_values.digest:
         old_blocks |= remote.get_values(source.data_source)
     if source.record is not None:
-        # A run that was killed after its upload has left the old values only in the record.
+        # If a sync was killed after its upload, the old values exist only in the sync record.
         old_blocks |= {key: state.node_value for key, state in source.record.overridden.items()}
     for key in sorted(old_blocks.keys() - _NODE_LISTS):
         for path in find_changed_paths(old_blocks[key], values.get(key, ABSENT), (key,)):
             yield path, get_value(old_blocks, path), get_value(values, path)
-    for doubtful_key in node_values.unknown_leaves:
-        for path, value in iter_leaves(get_value(values, doubtful_key), doubtful_key):
+    for uncertain_key in node_values.unknown_leaves:
+        for path, value in iter_leaves(get_value(values, uncertain_key), uncertain_key):
             yield path, value, ABSENT

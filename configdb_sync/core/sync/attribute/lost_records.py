@@ -1,12 +1,14 @@
-"""Choose the record of a file, and make up for one that is lost or outdated (U18, R8).
+"""Select the sync record for a file, or reconstruct the record if it is lost or outdated (U18, U23, R8).
 
-The record says which values in a file are our overrides, and what the node's own values below them are. Without one,
-the marker says where the overrides are, and ConfigDB supplies the own values::
+A sync record lists the overrides in a file and the base values that they replaced. If the record is missing, the file's
+marker comment identifies the overridden keys, and ConfigDB supplies their base values. Each key is then classified as
+follows:
 
-    a marked leaf with its override's value    is ours, also if the override has been changed since the last sync
-    any other marked leaf                      is ambiguous: it stays until the user picks a side or overrides it
-    an override's value in an unmarked file    is of unknown origin, as after any rewrite; see ``origin``
-    any other leaf                             is the node's own
+- A marked key whose value matches its override was written by a sync. The override's value at the last sync also counts
+  as a match.
+- Any other marked key is ambiguous. It is left unchanged until the user accepts one side or overrides the key.
+- In a file without a marker, a value that matches an override is of unknown origin (see the ``origin`` module).
+- Any other value is a base value.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from configdb_sync.basics.hiera.writer import render_new_file
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
-from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
+from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import (
     OverriddenLeaf,
     iter_written_changes,
@@ -47,10 +49,12 @@ from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 def attach_record(
     source: SourceDocument, records: NodeRecords, remote: RemoteNode, *, is_stage: bool
 ) -> SourceDocument:
-    """Return the document with the record that applies to it. In a stage, Fuel is deploying.
+    """Return a copy of the document with the applicable sync record attached.
 
-    The node's local record applies unless the file may have been written since, because the record comes from a backup
-    or is not the newest. Then only one that describes the file exactly applies. Raises ``ConfigDBError``.
+    Normally this is the node's local record. That record may be outdated if it was restored from a backup or if a newer
+    record exists. In that case, a record is used only if it matches the file exactly, and is otherwise reconstructed.
+
+    ``is_stage`` is true if the sync is part of a Fuel deployment. Raises ``ConfigDBError`` if a request fails.
     """
     local, newer = records.local.get(source.data_source), records.newer.get(source.data_source)
     if source.document is None:
@@ -67,22 +71,30 @@ def attach_record(
 
     outdated = local if newer is None else newer.record
     if newer is not None and is_stage and source.document.marker is None:
-        # Fuel reinstalls a node that it moves. If the new file has the value of an old override, it is Fuel's own.
+        # Fuel reinstalls a node when moving it to another environment. All values in the new file therefore come from
+        # Fuel, even if they match an old override.
         outdated = None
-    # After a restore, a file without a record may be newer than the backup.
+    # If the state was restored from a backup, a file without a sync record may be newer than the backup.
     is_restored = any(record.restored for record in records.local.values())
     return _replace_record(source, local, outdated or Record("", (), restored=is_restored), remote)
 
 
 def _describes_file(record: Record, source: SourceDocument, remote: RemoteNode) -> bool:
-    """Return whether a file is exactly as a record has it. The values below overrides may be newer than a backup."""
+    """Return whether a sync record matches the file exactly.
+
+    A record from a backup must also match the values in ConfigDB, because base values may have changed since the
+    backup.
+    """
     has_same_values = not record.restored or record.values_digest == remote.get_values_digest(source.data_source)
     return source.file_digest in record.file_digests and has_same_values
 
 
 def _complete_record(source: SourceDocument, record: Record, remote: RemoteNode) -> SourceDocument:
-    """Return the document with a reliable record, plus what that lacks of the marker or has left ambiguous."""
-    # A file that we created is no longer ours to remove once the node has changed it (U23).
+    """Attach a reliable sync record to the document, and fill any gaps in the record.
+
+    Entries are reconstructed for keys that only the marker comment lists, and for keys that were previously ambiguous.
+    """
+    # A file that a sync created must not be deleted automatically once someone else has changed it.
     if record.created and source.file_digest not in record.file_digests:
         record = replace(record, created=False)
     source = replace(source, record=record)
@@ -98,14 +110,14 @@ def _complete_record(source: SourceDocument, record: Record, remote: RemoteNode)
 def _replace_record(
     source: SourceDocument, local: Record | None, outdated: Record, remote: RemoteNode
 ) -> SourceDocument:
-    """Return the document with a record that is made from its marker, ConfigDB and an ``outdated`` record."""
+    """Attach a new sync record, reconstructed from the marker comment, ConfigDB and the ``outdated`` record."""
     data_source, document = source.data_source, source.document
-    # A file that was created for overrides has no values of its own.
+    # A file that was created only to hold overrides has no base values, so compare the effective data too.
     was_synced = not source.is_new_node and (
         remote.get_values_digest(data_source) != EMPTY_DIGEST
         or (document is not None and remote.get_effective_digest(data_source) == document.digest)
     )
-    # Once its override has changed, only the ledger still knows that such a file is ours.
+    # If the override has changed since then, only the node's ledger shows that a sync wrote the file.
     has_own_marker = was_synced or outdated.restored or bool(_list_unchanged_since_sync(source, remote))
     unrecorded_keys = _find_unrecorded_keys(source, outdated, may_be_copy=not has_own_marker)
     paths = source.marker.keys or _find_values_of_overrides(source, outdated, remote, was_synced=was_synced)
@@ -124,7 +136,10 @@ def _replace_record(
 
 
 def _is_created_for_overrides(source: SourceDocument) -> bool:
-    """Return whether a file has only keys that we added, and is byte for byte what a run would create for them."""
+    """Return whether a sync created this file only to hold overrides.
+
+    The file must contain only added keys, and be byte-identical to the file that a sync would create for them.
+    """
     if source.document is None or set(source.marker.added) != {(key,) for key in source.file_values}:
         return False
     content = render_new_file(source.file_values, source.document.get_type_marks())
@@ -132,14 +147,15 @@ def _is_created_for_overrides(source: SourceDocument) -> bool:
 
 
 def _find_unrecorded_keys(source: SourceDocument, record: Record, *, may_be_copy: bool) -> tuple[KeyPath, ...]:
-    """Return the overridden keys that the file's marker names, and that a record lacks."""
+    """Return the overridden keys that are listed in the file's marker comment but missing from the sync record."""
     if not source.marker.keys:
         return ()
     recorded_paths = [path for path, _ in iter_written_changes(record.overridden)]
     recorded_paths += [(key,) for key in record.ambiguous_keys if key in record.overridden]
     if may_be_copy and may_have_copies(source.data_source):
-        # Whoever copies the text of a base file copies its marker too. But that marker would not say that we added
-        # a key which the base file has of its own, as the marker of a file that we created does.
+        # A verbatim copy of a base file includes its marker, so ignore the keys recorded for base files. The exception
+        # is a key that is marked as added although it has a base value in the base file. Such a marker cannot be a
+        # copy, and indicates a file that a sync created.
         for overridden in source.evidence.base_overrides:
             copied = {
                 key: state
@@ -153,7 +169,7 @@ def _find_unrecorded_keys(source: SourceDocument, record: Record, *, may_be_copy
 def _find_values_of_overrides(
     source: SourceDocument, outdated: Record, remote: RemoteNode, *, was_synced: bool
 ) -> list[KeyPath]:
-    """Return the paths at which a file without a marker has the value of a present or a recent override."""
+    """For a file without a marker comment, return the keys whose values match a current or recent override."""
     data_source, file_values = source.data_source, source.file_values
     candidates = list(iter_written_changes(outdated.overridden))
     if was_synced and remote.get_effective_digest(data_source) != remote.get_values_digest(data_source):
@@ -164,9 +180,10 @@ def _find_values_of_overrides(
 
 
 def _list_unchanged_since_sync(source: SourceDocument, remote: RemoteNode) -> list[KeyPath]:
-    """Return the keys that were overridden at the last sync, and have kept the value that they had then.
+    """Return the keys that were overridden at the last sync and have not changed in the file since.
 
-    The ledger remembers them in order to show a changed or ended override as pending.
+    The keys come from the node's ledger, which tracks them so that changed or removed overrides can be shown as
+    pending.
     """
     return [
         key
@@ -178,86 +195,90 @@ def _list_unchanged_since_sync(source: SourceDocument, remote: RemoteNode) -> li
 def _recover_keys(
     source: SourceDocument, keys: Collection[str], paths: Collection[KeyPath], outdated: Record, remote: RemoteNode
 ) -> SourceDocument:
-    """Return the document with a record that says of these top-level keys that we wrote them at ``paths``."""
+    """Reconstruct the sync record entries for the top-level ``keys``, treating the values at ``paths`` as overrides."""
     record = source.record or outdated
     overridden = {key: state for key, state in record.overridden.items() if key not in keys}
     ambiguous_leaves = []
     for key in sorted(keys):
         stored = remote.get_values(source.data_source)
         old_state = outdated.overridden.get(key, OverriddenKey(ABSENT, ()))
-        own_value, lost_paths = _find_own_value(source, key, stored, old_state, paths)
-        state = OverriddenKey(own_value, (source.file_values.get(key, ABSENT),))
-        # An ambiguity is examined anew in each run, so it ends as soon as an override explains the value.
-        old_doubts = () if key in outdated.ambiguous_keys else old_state.unknown_leaves
-        doubtful_paths = [*lost_paths, *old_doubts, *source.marker.unknown]
+        base_value, lost_paths = _find_base_value(source, key, stored, old_state, paths)
+        state = OverriddenKey(base_value, (source.file_values.get(key, ABSENT),))
+        # Ambiguous keys are reevaluated in every sync, so they are resolved as soon as an override matches the value.
+        old_unknown_leaves = () if key in outdated.ambiguous_keys else old_state.unknown_leaves
+        uncertain_paths = [*lost_paths, *old_unknown_leaves, *source.marker.unknown]
         unknown_leaves = []
         for leaf in iter_written_leaves(key, state):
             is_marked = _overlaps_any(leaf.path, source.marker.keys)
             is_explained = _is_explained(leaf, source, outdated, remote)
             if is_marked and not is_explained:
                 ambiguous_leaves.append(leaf.path)
-            if not (is_marked and is_explained) or _overlaps_any(leaf.path, doubtful_paths):
+            if not (is_marked and is_explained) or _overlaps_any(leaf.path, uncertain_paths):
                 unknown_leaves.append(leaf.path)
-        if not is_json_equal(own_value, state.written_values[0]):
+        if not is_json_equal(base_value, state.written_values[0]):
             overridden[key] = replace(state, unknown_leaves=tuple(unknown_leaves))
     return replace(source, record=replace(record, overridden=overridden), ambiguous_leaves=tuple(ambiguous_leaves))
 
 
 def _is_explained(leaf: OverriddenLeaf, source: SourceDocument, outdated: Record, remote: RemoteNode) -> bool:
-    """Return whether a leaf has the value that an override in force gives it, or has given it."""
+    """Return whether the value in the file is the current or an earlier value of an active override."""
     effective_value = get_value(remote.get_effective(source.data_source), leaf.path)
     if is_json_equal(effective_value, leaf.file_value):
         return True
     if is_json_equal(effective_value, get_value(remote.get_values(source.data_source), leaf.path)):
         return False
-    # The ledger in a backup cannot know the values that the override has had since.
+    # A ledger that was restored from a backup does not include the override's more recent values.
     return outdated.restored or any(is_prefix(key, leaf.path) for key in _list_unchanged_since_sync(source, remote))
 
 
-def _find_own_value(
+def _find_base_value(
     source: SourceDocument, key: str, stored: Document, old_state: OverriddenKey, paths: Collection[KeyPath]
 ) -> tuple[JsonOrAbsent, list[KeyPath]]:
-    """Return the file's value of a top-level key with the stored values in place of ours, and the paths that lack one.
+    """Reconstruct the base value of a top-level key. Also return the paths whose base value is lost.
 
-    Only our leaves are taken from ConfigDB, so a value that someone has deleted or replaced there goes no further.
+    Only the overridden ``paths`` are read from ConfigDB, and everything else comes from the file. This prevents
+    unrelated changes in ConfigDB from being copied to the node.
     """
     file_values, marker = source.file_values, source.marker
-    own_leaves: dict[KeyPath, JsonOrAbsent] = {}
+    base_leaves: dict[KeyPath, JsonOrAbsent] = {}
     lost_paths = []
     for path in paths:
         has_parent = len(path) == 1 or isinstance(get_value(file_values, path[:-1]), dict)
-        if path[0] != key or not has_parent or _overlaps_any(path, own_leaves):
+        if path[0] != key or not has_parent or _overlaps_any(path, base_leaves):
             continue
         value = get_value(stored, path)
         if path in marker.added:
-            # ConfigDB has such a key only if the user has accepted the file's, or from an earlier time.
+            # An added key normally has no base value. Keep the stored value only if it matches the file, which means
+            # that the user accepted it. Any other stored value is outdated.
             value = value if is_json_equal(value, get_value(file_values, path)) else ABSENT
         elif value is ABSENT:
             value = get_value(old_state.node_value, path[1:])
         if path in marker.changed and value in (ABSENT, None):
-            # Null stands for a lost value, because without the key, a rule would move to another file.
+            # Use null as a placeholder. If the key were dropped, its rule would be applied to another file.
             value = None
             lost_paths.append(path)
-        own_leaves[path] = value
-    return replace_leaves(file_values, own_leaves, file_values).get(key, ABSENT), lost_paths
+        base_leaves[path] = value
+    return replace_leaves(file_values, base_leaves, file_values).get(key, ABSENT), lost_paths
 
 
 def _overlaps_any(path: KeyPath, other_paths: Collection[KeyPath]) -> bool:
     return any(is_overlapping(path, other) for other in other_paths)
 
 
-def has_lost_own_values(source: SourceDocument, remote: RemoteNode) -> bool:
-    """Return whether a file has overrides that neither the records nor ConfigDB know, and may hide values with them."""
+def has_lost_base_values(source: SourceDocument, remote: RemoteNode) -> bool:
+    """Return whether a file has overrides whose base values are missing from both the sync records and ConfigDB."""
     if not source.unrecorded_keys or remote.get_values(source.data_source):
         return False
-    # A file that was created for overrides never had values, but then ConfigDB has at least the node's ledger.
+    # A file that was created only for overrides never had base values. In that case, the node's ledger still exists and
+    # the marker lists only added keys.
     return remote.ledger == Ledger() or any(path in source.marker.changed for path in source.unrecorded_keys)
 
 
 def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, masker: Masker) -> NodeValues:
-    """Return the node's own values in a marked file that neither the records nor ConfigDB know (R8).
+    """Return the base values of a file whose overrides are unknown to both the sync records and ConfigDB.
 
-    Raises ``AmbiguousError`` unless the user accepts the file as it is, or restores it and Fuel has all the values.
+    This is possible in two cases: the user accepts the file as it is, or the user restores the file and Fuel can supply
+    all the base values. Otherwise ``AmbiguousError`` is raised.
     """
     file_values, marker = source.file_values, source.marker
     if options.accept is Accept.NODE:
@@ -266,7 +287,7 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
     leaves: dict[KeyPath, JsonOrAbsent] = {}
     lost_paths = list(marker.keys)
     if is_restore:
-        # An added key only has to go. A changed one needs its own value, which nobody but Fuel still has.
+        # An added key can simply be deleted. A changed key needs its base value, which only Fuel can still supply.
         leaves = {path: source.evidence.get_fuel_value(path) for path in marker.changed}
         lost_paths = [path for path, value in leaves.items() if value is ABSENT]
     if not lost_paths:
@@ -275,26 +296,30 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
     keys = format_masked_keys(lost_paths, masker.with_secrets_in([file_values]))
     command = f"`configdb-sync sync --env {options.environment} --accept-node`"
     remedy = (
-        f"Fuel's values of these keys are unknown, so restore a backup, or run {command} and then deploy in Fuel"
+        f"Fuel's values of these keys are unknown. Restore a backup if you have one. Otherwise, run {command} and then"
+        " deploy in Fuel"
         if is_restore
-        else f"restore a backup, make the overrides permanent with {command} or, if Nailgun is configured, get Fuel's"
-        f" values back with `configdb-sync node restore --env {options.environment}`"
+        else (
+            f"restore a backup, or make the overrides permanent with {command}. If Nailgun is configured, you can"
+            f" instead get Fuel's values back with `configdb-sync node restore --env {options.environment}`"
+        )
     )
     raise AmbiguousError(
-        f"the file has overrides of {keys}, but their records and the node's own values are lost; it was not synced",
+        f"the file has overrides of {keys}, but their sync records and base values are lost; the file was not synced",
         hint=remedy,
     )
 
 
 def check_node_is_stored(remote: RemoteNode, node_id: str, environment_id: int) -> None:
-    """Raise ``AmbiguousError`` if ConfigDB has nothing of a node whose files contain its overrides (R8).
+    """Raise ``AmbiguousError`` if ConfigDB has no data for a node. Call this if the node's files contain overrides.
 
-    An emptied or mistyped database looks like a new one, so it is no evidence that the overrides were removed. A
-    tenant's purge removes all values too, but leaves the ledger.
+    Missing data does not prove that the overrides were removed: the database may have been emptied, or its address
+    mistyped. Purging a tenant also removes all values, but passes this check because the node's ledger remains.
     """
     if not remote.has_values and remote.ledger == Ledger():
         raise AmbiguousError(
-            "the node's files contain overrides, but ConfigDB has no data of this node; nothing was changed",
-            hint="check that this is the right ConfigDB, or restore it; to remove the overrides from the node, run"
+            "the node's files contain overrides, but ConfigDB has no data for this node; nothing was changed",
+            hint="check that this is the right ConfigDB, or restore it from a backup. To remove the overrides"
+            " from the node, run"
             f" `configdb-sync sync --env {environment_id} --node {node_id} --accept-configdb`",
         )

@@ -1,8 +1,8 @@
-"""Recover a node's own values from a file that earlier runs wrote overrides to (U18).
+"""Split overridden blocks into individual values (*leaves*), so that a file's base values can be recovered (U18).
 
-ConfigDB merges whole top-level keys, so only overridden top-level keys need to be recorded. For each of them, the
-record has the node's own value and the value that the last run left in the file (two values while a write is
-unconfirmed). For all other keys the file is authoritative.
+ConfigDB merges whole top-level keys, so the sync record stores only the top-level keys that are overridden. For each
+such key, it stores the base value and the value that the last sync left in the file. Until a write is confirmed, it
+stores both the old and the new file value. For all other keys, the file is authoritative.
 """
 
 from __future__ import annotations
@@ -22,16 +22,18 @@ from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.infrastructure.store.records import OverriddenKey
 
 LeafPath: TypeAlias = tuple[str, ...]
-"""The keys that lead to a leaf."""
+"""The path to a nested value, such as ``("rabbit", "user")``."""
 
 
 class OverriddenLeaf(NamedTuple):
-    """A leaf that a run has changed, added or removed, and what the file has there now.
+    """An individual key that a sync has changed, added or removed in a file.
+
+    In all attributes, ``ABSENT`` represents a missing key.
 
     Attributes:
-        node_value: The node's own value, which the override replaced.
-        written_values: What we wrote in its place. There are two while a write is unconfirmed; the last is the newer.
-        file_value: What the file has now. Like the others, it is ``ABSENT`` for a missing key.
+        node_value: The base value, which the override replaced.
+        written_values: The value that the sync wrote. Until a write is confirmed, there are two values, oldest first.
+        file_value: The current value in the file.
     """
 
     path: LeafPath
@@ -41,25 +43,25 @@ class OverriddenLeaf(NamedTuple):
 
     @property
     def is_unchanged(self) -> bool:
-        """Whether the file has a value that a run wrote."""
+        """Whether the file still contains the value that a sync wrote."""
         return any(is_json_equal(written_value, self.file_value) for written_value in self.written_values)
 
 
 def iter_overridden_leaves(
     key: str, overridden_key: OverriddenKey, file_value: JsonOrAbsent
 ) -> Iterator[OverriddenLeaf]:
-    """Yield the leaves of a top-level key in which a written value differs from the node's own."""
+    """Yield each key in a top-level block for which a sync wrote something other than the base value."""
     return _split_leaf(OverriddenLeaf((key,), overridden_key.node_value, overridden_key.written_values, file_value))
 
 
 def iter_written_leaves(key: str, overridden_key: OverriddenKey) -> Iterator[OverriddenLeaf]:
-    """Yield the overridden leaves of a top-level key, each with a value that a run left there as its ``file_value``."""
+    """Yield each overridden key in a top-level block, with ``file_value`` set to the value that a sync wrote."""
     for block in overridden_key.written_values:
         yield from iter_overridden_leaves(key, overridden_key, block)
 
 
 def iter_written_changes(overridden: Mapping[str, OverriddenKey]) -> Iterator[tuple[LeafPath, JsonOrAbsent]]:
-    """Yield each path at which runs changed a file, as its marker names it, and the value that they wrote there."""
+    """Yield ``(path, value)`` for each change that syncs made to a file. The paths match the file's marker comment."""
     for key, state in overridden.items():
         for block in state.written_values:
             for path in find_changed_paths(state.node_value, block, (key,)):
@@ -68,7 +70,7 @@ def iter_written_changes(overridden: Mapping[str, OverriddenKey]) -> Iterator[tu
 
 def _split_leaf(leaf: OverriddenLeaf) -> Iterator[OverriddenLeaf]:
     path, node_value, written_values, file_value = leaf
-    # A written value that equals the node's own overrides nothing.
+    # A written value that equals the base value is not an override.
     written_values = [value for value in written_values if not is_json_equal(value, node_value)]
     mappings = [
         value for value in written_values if isinstance(value, dict) and (value or isinstance(node_value, dict))
@@ -85,7 +87,10 @@ def _split_leaf(leaf: OverriddenLeaf) -> Iterator[OverriddenLeaf]:
 
 
 def replace_leaves(values: Document, leaves: Mapping[LeafPath, JsonOrAbsent], original: Document) -> dict[str, Json]:
-    """Return a copy of ``values`` with these leaves. An emptied mapping remains only if ``original`` has it."""
+    """Return a copy of ``values`` in which each path in ``leaves`` is set to the given value.
+
+    ``ABSENT`` deletes a key. A mapping that becomes empty is kept only if ``original`` has a mapping at the same path.
+    """
     result: Json = dict(values)
     for path, leaf in leaves.items():
         result = _replace_leaf(result, path, leaf, dict(original))

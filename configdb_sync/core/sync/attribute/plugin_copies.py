@@ -1,13 +1,20 @@
-"""Follow the overrides that another plugin has copied into its own file (F8). No I/O.
+"""Track and update overrides that another plugin has copied into its Hiera file (F8).
 
-Suppose that a rule sets ``storage.size`` to ``big``, and a node is added. A plugin's task there looks up ``storage``
-and writes it to ``plugins/example.yaml``. That file never had another value, so ``big`` looks like its own. Running the
-task again after the rule has ended does not help, because its lookup finds its own file first.
+Suppose that a rule sets ``storage.size`` to ``big``, and a node is then added. A plugin task on that node looks up
+``storage`` and writes the result to ``plugins/example.yaml``. That file never had another value, so ``big`` looks like
+its base value. Rerunning the task after the rule is removed does not help, because the lookup now finds the plugin's
+file first.
 
-So the node's ledger notes each value that appears in a plugin's file while we have written the same one to another
-file, the *input*. When the input changes, the copy follows it if the plugin took the whole block. A single equal value
-may be a coincidence, so it stays in the file as one of unknown origin. So does any copy in an operator's file, such as
-``override/common``, because it may be there to make the override permanent.
+To handle this, the node's ledger records each new value in a plugin file that matches an override in another file,
+called the *input*. When the input changes, there are three cases:
+
+- If the plugin copied the whole block, the copy is updated automatically.
+- If only a single value matches, the match may be a coincidence. The value is left in the file, and its origin is
+  treated as unknown.
+- A copy in an operator file, such as ``override/common``, is also left in place with an unknown origin. The operator
+  may have added it to make the override permanent.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -30,46 +37,49 @@ from configdb_sync.infrastructure.store.records import OverriddenKey
 
 
 def is_plugin_file(data_source: str) -> bool:
-    """Return whether a data source is one that the tasks of plugins write."""
+    """Return whether a data source is written by plugin tasks."""
     return data_source.startswith("plugins/") or data_source == "override/plugins"
 
 
 def is_operator_file(data_source: str) -> bool:
-    """Return whether a data source is one that Fuel leaves to operators. Some plugins write there too."""
+    """Return whether Fuel reserves a data source for operators. Some plugins also write to these data sources."""
     is_deployed = data_source.startswith(("override/configuration", "override/plugins"))
     return data_source.startswith("override/") and not is_deployed
 
 
 def may_have_copies(data_source: str) -> bool:
-    """Return whether a data source is written by someone other than Fuel, who may have looked up an override."""
+    """Return whether a data source may contain copied overrides, because plugins or operators write to it."""
     return is_plugin_file(data_source) or is_operator_file(data_source) or is_caller_specific(data_source)
 
 
 def follow_copies(
     documents: Mapping[str, NodeValues], stored_values: Documents, rendering: Rendering, accept: Accept
 ) -> tuple[frozenset[PluginCopy], dict[str, NodeValues]]:
-    """Return the copies for the node's ledger, and the documents whose own values change because an input has.
+    """Find the overrides that were copied into other files, and update the copies that are out of date.
 
     Args:
-        documents: The documents that this run has read, by data source.
-        stored_values: ConfigDB's values of those documents that differ from them.
-        rendering: The rules, rendered on ``documents``.
-        accept: Settles the copies that may be a coincidence.
+        documents: The documents that this sync has read, by data source.
+        stored_values: The values in ConfigDB, for the documents that have changed on the node.
+        rendering: The result of applying the rules to ``documents``.
+        accept: Which side wins for a suspected copy that may be a coincidence.
+
+    Returns:
+        The copies to record in the node's ledger, and the documents whose base values were corrected.
     """
-    own_values = {
+    base_values = {
         **rendering.data.values,
         **{name: item.values_in_file for name, item in documents.items()},
     }
-    # A value that several inputs have is followed only once. Sorting makes the base file's entry the last one.
+    # If several files contain the copied value, only one is tracked. The base file sorts last, so its entry wins.
     new_copies = sorted(_find_new_copies(documents, stored_values), reverse=True)
     current_copies = {
         (copy.data_source, copy.key): copy
         for copy in (*new_copies, *sorted(rendering.data.ledger.plugin_copies))
-        if _has_value(copy, own_values, copy.data_source)
-        and not _has_value(copy, own_values, copy.input_source)  # Otherwise it is Fuel's own value by now.
+        if _has_value(copy, base_values, copy.data_source)
+        and not _has_value(copy, base_values, copy.input_source)  # Skip values that Fuel has since adopted.
         and (_is_certain(copy) or accept is not Accept.NODE)
     }
-    # A corrected copy stays listed until the next run, in case this one is killed before it writes the file.
+    # A corrected copy remains in the ledger until the next sync, in case this sync is killed before it writes the file.
     ledger_copies = set(current_copies.values())
     corrected: dict[str, NodeValues] = {}
     for copy in current_copies.values():
@@ -84,17 +94,17 @@ def follow_copies(
 
 
 def _find_new_copies(documents: Mapping[str, NodeValues], stored_values: Documents) -> Iterator[PluginCopy]:
-    """Yield the values that are new in a file, and that earlier runs wrote to the same key of another file.
+    """Yield the new values in a file that match an override of the same key in another file.
 
-    For example, a run has written ``storage.pg_num: 256`` to ``astute.yaml``. A plugin's task then saves
-    ``hiera('storage')`` in its own file, which had 128 or no such key. That 256 is a copy, and must end with the rule.
-    Had the plugin's file said 256 all along, the value would be the plugin's own.
+    For example, a sync wrote ``storage.pg_num: 256`` to ``astute.yaml``. A plugin task then saves ``hiera('storage')``
+    to the plugin's file, where the key was previously 128 or missing. The new value is a copy, and must be reverted
+    when the rule is removed. If the plugin's file had always contained 256, the value would not be a copy.
     """
     inputs = [
         (name, key, state)
-        for name, own in documents.items()
-        if own.source.record is not None
-        for key, state in own.source.record.overridden.items()
+        for name, node_values in documents.items()
+        if node_values.source.record is not None
+        for key, state in node_values.source.record.overridden.items()
     ]
     for name in filter(may_have_copies, stored_values):
         before, after = stored_values[name], documents[name].values_in_file
@@ -105,26 +115,28 @@ def _find_new_copies(documents: Mapping[str, NodeValues], stored_values: Documen
             for leaf in iter_written_leaves(key, state):
                 value = get_value(after, leaf.path)
                 if value == PRESENT and is_ensure_key(leaf.path) and not _has_written_option(after, leaf.path, state):
-                    continue  # Anyone who gives the option a value of their own may write that too.
+                    # Anyone who sets the option may also write "ensure: present", so this alone is not a copy.
+                    continue
                 is_new = key not in before or not is_json_equal(get_value(before, leaf.path), value)
-                # Plugins often write a part of a block, so a missing key means something only in a whole one.
+                # Plugins often write partial blocks, so a missing key is significant only if the whole block was
+                # copied.
                 if is_new and is_json_equal(value, leaf.file_value) and (is_whole_block or value is not ABSENT):
                     yield PluginCopy(name, leaf.path, input_source, compute_digest(value), is_whole_block)
 
 
 def _has_written_option(document: Document, ensure_key: KeyPath, state: OverriddenKey) -> bool:
-    """Return whether the service option of an ``ensure`` has a value that we wrote."""
+    """Return whether the service option that ``ensure_key`` belongs to has a value that a sync wrote."""
     key = (*ensure_key[:-1], "value")
     return any(is_json_equal(get_value(document, key), get_value(block, key[1:])) for block in state.written_values)
 
 
 def _is_certain(copy: PluginCopy) -> bool:
-    """Return whether a copy may follow its input without asking the operator."""
+    """Return whether a copied override can be updated without asking the operator."""
     return copy.is_whole_block and is_plugin_file(copy.data_source)
 
 
 def _is_copy_of_block(block: JsonOrAbsent, state: OverriddenKey) -> bool:
-    """Return whether a block has everything that we wrote to one of Fuel's mappings. It may have further keys."""
+    """Return whether ``block`` contains a complete copy of an overridden Fuel mapping. Extra keys are allowed."""
     if not isinstance(block, dict) or not isinstance(state.node_value, dict):
         return False
     return any(
@@ -135,15 +147,16 @@ def _is_copy_of_block(block: JsonOrAbsent, state: OverriddenKey) -> bool:
 
 
 def _has_value(copy: PluginCopy, documents: Documents, data_source: str) -> bool:
-    """Return whether a data source has the copied value. A removed key counts only while its block exists."""
+    """Return whether a data source contains the copied value. A key removal matches only if the block still exists."""
     document = documents.get(data_source, {})
     return copy.key[0] in document and compute_digest(get_value(document, copy.key)) == copy.digest
 
 
 def _is_outdated(copy: PluginCopy, rendering: Rendering) -> bool:
-    """Return whether neither the input nor an override of the plugin's file still has the copied value."""
+    """Return whether a copied value no longer matches its original file or any override of the plugin's file."""
     is_overridden = any(is_prefix(key, copy.key) for key in rendering.list_overridden_keys(copy.data_source))
-    # The rule of an added key moves to the plugin's file once that has the key. Then there is no input to follow.
+    # A rule that adds a new key moves to the plugin's file as soon as that file contains the key. The original file
+    # then has no value to compare with.
     has_rule_moved = copy.key[0] not in rendering.effective.get(copy.input_source, {})
     if is_overridden and (has_rule_moved or _has_value(copy, rendering.effective, copy.data_source)):
         return False
@@ -151,12 +164,16 @@ def _is_outdated(copy: PluginCopy, rendering: Rendering) -> bool:
 
 
 def _replace_copy(node_values: NodeValues, copy: PluginCopy, value: JsonOrAbsent, *, is_certain: bool) -> NodeValues:
-    """Return the document with ``value`` as the node's own in place of a copy, which thereby becomes an override."""
+    """Return the document with ``value`` as the base value of a copied key.
+
+    From then on, the copied value in the file is treated as an override.
+    """
     source = node_values.source
     if not is_certain and source.document is not None:
         file_value = get_value(source.document.values, copy.key)
         node_values = replace(node_values, unknown_leaves={**node_values.unknown_leaves, copy.key: file_value})
-    # A block that stays in the file must stay in its values, if only empty, so that rules on its other keys go there.
+    # If the block remains in the file, keep it in the base values even if it is empty. Rules for its other keys then
+    # still apply to this file.
     kept_blocks: Document = {copy.key[0]: {}} if not is_certain else {}
     if node_values.kept_values is not None:
         node_values = replace(

@@ -1,1 +1,1 @@
-"""Delete what syncs have stored about nodes and tenants that are gone."""
+"""Delete the sync data of nodes and tenants that no longer exist."""

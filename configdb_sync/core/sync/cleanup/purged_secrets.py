@@ -1,8 +1,8 @@
-"""Erase the secrets in the sync records of data sources that are purged with their tenant (T5).
+"""Erase secrets from the sync records when a tenant and its data sources are purged (T5).
 
-The records cannot simply be deleted: the next sync needs them to take the tenant's overrides out of the nodes' files.
-So they keep the overridden leaves, except for secrets. Where an override has replaced one of Fuel's secrets, the file
-keeps its value until Fuel writes it again.
+The records cannot simply be deleted, because the next sync needs them to remove the tenant's overrides from the nodes.
+Instead, they are reduced to the overridden keys, without any secrets. If an override replaced a Fuel secret, the
+original secret is erased, so the override remains in the file until Fuel rewrites it.
 """
 
 from __future__ import annotations
@@ -23,30 +23,33 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record, update_records
 
 _ERASED = "<erased>"
-"""Replaces a secret that a sync wrote. The file then seems to have an edited override, which a sync reverts."""
+"""The placeholder for a secret override value in a sync record.
+
+The file no longer matches the record, so the next sync treats the value as a manual edit and reverts it.
+"""
 
 
 def purge_records(storage: OverrideStorage, database: Database, data_sources: Collection[str]) -> None:
-    """Reduce the records of ``data_sources`` to what ``erase_secrets`` leaves.
+    """Apply ``erase_secrets`` to all sync records of ``data_sources``.
 
-    Call it before the rules and the data sources are deleted, because they show what is secret. Raises
-    ``ConfigDBError`` or ``StateError``, after which it can be repeated.
+    Call this before deleting the rules and the data sources, which are needed to identify the secrets. It is safe to
+    retry after a ``ConfigDBError`` or ``StateError``.
     """
     environment_id = storage.environment_id
     nodes = load_inventory(storage.client, environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}).nodes
-    masker = Masker(key=b"")  # Its placeholders are never stored.
+    masker = Masker(key=b"")  # The key is irrelevant, because the masked values are never stored.
     try:
         masker = storage.load_masker(masker, storage.read_rules(), [node.levels for node in nodes])
     except DamagedRulesError:
         if set(storage.data_sources).difference(data_sources):
-            raise  # So would `purge_rules`.
+            raise  # `purge_rules` would fail in this case too.
         masker = masker.with_secrets(keys=[()])  # Any value may have been sensitive.
 
     update_records(database, environment_id, data_sources, partial(erase_secrets, masker=masker))
 
 
 def erase_secrets(record: Record, masker: Masker) -> Record:
-    """Return a record without secrets, and without any value that is not needed to undo an override."""
+    """Return a copy of a sync record that contains only the non-secret values needed to revert its overrides."""
     masker = masker.with_secrets_in(
         {key: value} for key, state in record.overridden.items() for value in (state.node_value, *state.written_values)
     )
@@ -64,23 +67,26 @@ def erase_secrets(record: Record, masker: Masker) -> Record:
 
 
 def _reduce(path: KeyPath, state: OverriddenKey, masker: Masker) -> OverriddenKey | None:
-    """Return what may be kept of the values at ``path``, or None if the file's value is to count as the node's own."""
+    """Return the sync record entry for ``path`` without its secrets, or None if the entry must be dropped.
+
+    Without an entry, the next sync treats the value in the file as the base value.
+    """
     values: list[Json] = [state.node_value, *state.written_values]
     if all(is_json_equal(value, state.node_value) for value in values) or masker.mask_path(path) != path:
         return None
     if all(isinstance(value, dict) for value in values):
         return _reduce_mappings(path, state, masker)
     unknown_leaves = tuple(leaf for leaf in state.unknown_leaves if is_overlapping(leaf, path))
-    # A written value of unknown origin may be the node's own.
-    own_values = values if unknown_leaves else [state.node_value]
-    if any(_has_secret(path, value, masker) for value in own_values):
+    # A written value of unknown origin may actually be the base value.
+    base_values = values if unknown_leaves else [state.node_value]
+    if any(_has_secret(path, value, masker) for value in base_values):
         return None
     written_values = tuple(_ERASED if _has_secret(path, value, masker) else value for value in state.written_values)
     return OverriddenKey(state.node_value, written_values, unknown_leaves)
 
 
 def _reduce_mappings(path: KeyPath, state: OverriddenKey, masker: Masker) -> OverriddenKey | None:
-    """Apply ``_reduce`` to each key of values that are all mappings."""
+    """Apply ``_reduce`` to each subkey of an entry whose base and written values are all mappings."""
     mappings: list[Json] = [state.node_value, *state.written_values]
     reduced_mappings: list[dict[str, Json]] = [{} for _ in mappings]
     unknown_leaves: list[KeyPath] = []

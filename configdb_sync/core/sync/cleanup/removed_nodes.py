@@ -1,8 +1,8 @@
-"""Find and delete the data that ConfigDB and the local database still hold about removed nodes.
+"""Find and delete the data that ConfigDB and the state database still hold about removed nodes (R8).
 
-A node may come back with its old files, or move to another environment. The overrides in those files must not be
-mistaken for its own values (U18), so their records are always kept, along with the node's own values of the overridden
-keys. Outer levels and other environments are never touched.
+A removed node may return with its old files, or move to another environment. The overrides in those files must not be
+mistaken for base values (U18). The sync records of files with overrides are therefore always kept, as are the base
+values of the overridden keys. Levels above the node, and other environments, are never modified.
 """
 
 from __future__ import annotations
@@ -46,12 +46,13 @@ _REASON = "the node is gone"
 
 @dataclass(frozen=True)
 class ExistingNodes:
-    """The nodes that exist now.
+    """The nodes that currently exist.
 
     Attributes:
-        source: The location of the directory that was listed, or None if the list came from Nailgun.
-        is_partial: The directory is that of the last sync rather than the user's choice, so it may omit nodes. A node
-            that it lacks counts as removed only if the node was never synced from another directory.
+        source: The directory that the node list was read from, or None if the list came from Nailgun.
+        is_partial: Whether the list may be incomplete, because the directory was taken from the last sync rather than
+            specified by the user. An unlisted node is then treated as removed only if it was never synced from another
+            directory.
     """
 
     nodes: Sequence[Node]
@@ -62,15 +63,15 @@ class ExistingNodes:
 
 @dataclass(frozen=True)
 class StaleDocument:
-    """One data source of a removed node.
+    """The leftover data of a removed node in one data source.
 
     Attributes:
         value_count: The number of top-level keys to remove from the values.
         raw_keys: The keys that have raw overrides.
-        last_change: Who wrote the raw overrides, if the server knows.
-        retained_keys: The keys that may be overridden in the node's file. Their values and the file's record are kept.
-        has_record: There is a record of the file to remove.
-        digests: The digests of the stored documents that have something to remove, by kind.
+        last_change: The last change to the raw overrides, if the server keeps a history.
+        retained_keys: The keys that may be overridden in the node's file. Their values and the sync record are kept.
+        has_record: Whether there is a sync record to delete.
+        digests: The digests of the documents to clear, indexed by kind (``values`` or ``overrides``).
     """
 
     data_source: str
@@ -84,9 +85,11 @@ class StaleDocument:
 
 @dataclass(frozen=True)
 class RemovedNode:
-    """A node that no longer exists. ``node.levels`` is empty if it has no documents of its own in ConfigDB.
+    """A node that no longer exists, and its leftover data.
 
-    The records from ``sources`` are removed with it. Those from ``other_sources``, which were not checked, are kept.
+    ``node.levels`` is empty if ConfigDB has no documents for the node. ``sources`` and ``other_sources`` are the
+    locations that the node was synced from. Sync records from ``sources`` are deleted with the node. Records from
+    ``other_sources`` are kept, because those locations were not checked.
     """
 
     node: Node
@@ -97,13 +100,16 @@ class RemovedNode:
 
     @property
     def has_overrides(self) -> bool:
-        """Whether it has rules or raw overrides of its own. Blocks rendered from wider rules do not count."""
+        """Whether any rules or raw overrides target this node specifically. Role and environment rules are ignored."""
         return bool(self.rules) or any(document.raw_keys for document in self.documents)
 
 
 @dataclass(frozen=True)
 class ForgetResult(NoTruthValue):
-    """The removed nodes. ``forgotten_ids`` lists those whose data was deleted, and is None for a preview."""
+    """The result of finding or forgetting removed nodes.
+
+    ``forgotten_ids`` lists the nodes whose data was deleted. It is None for a preview.
+    """
 
     _truth_hint = "`forgotten_ids` or `errors`"
 
@@ -115,13 +121,16 @@ class ForgetResult(NoTruthValue):
 
 
 class RemovedNodeCleaner:
-    """Forgets the nodes that no longer exist. Hold the environment's lock from the moment the nodes are listed."""
+    """Deletes the data of nodes that no longer exist.
+
+    The caller must acquire the environment lock before listing the existing nodes, and hold it throughout.
+    """
 
     def __init__(self, editor: OverrideEditor, database: Database, existing_nodes: ExistingNodes) -> None:
         self._editor = editor
         self._database = database
         self._existing = existing_nodes
-        # What may be deleted follows only from the new list of nodes, not from what was noted about them before.
+        # Include the nodes already marked as removed. Only the current node list determines what may be deleted.
         self._inventory = editor.inventory.with_removed_nodes()
         self._storage = editor.storage
         self._client = editor.storage.client
@@ -130,7 +139,10 @@ class RemovedNodeCleaner:
         self._fqdns = load_fqdns(database, self._environment_id)
 
     def find(self, node_names: Sequence[str] = ()) -> ForgetResult:
-        """Return the named nodes, or all removed ones. Raises ``SettingsError`` for a node that may still exist."""
+        """Return the leftover data of the given nodes, or of all removed nodes if no names are given.
+
+        Raises ``SettingsError`` if one of the given nodes may still exist.
+        """
         rules = self._editor.read_rules().rules
         candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
         indexed_ids = {node.id for node in self._inventory.nodes}
@@ -146,7 +158,9 @@ class RemovedNodeCleaner:
         notes = []
         if unconfirmed_ids:
             node_list = format_names(unconfirmed_ids)
-            message = f"cannot confirm from the last sync's directory that these nodes are gone: {node_list}"
+            message = (
+                f"the directory that the last sync read is not enough to confirm that these nodes are gone: {node_list}"
+            )
             error = SettingsError(message, hint="pass `source` or `nailgun` to provide the list of existing nodes")
             if node_names:
                 raise error
@@ -162,12 +176,12 @@ class RemovedNodeCleaner:
         return ForgetResult(tuple(nodes), self._existing.is_environment_gone, tuple(notes))
 
     def forget(self, node_names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
-        """Delete the data of removed nodes. Those with overrides are kept unless ``remove_overrides`` is set."""
+        """Delete the data of removed nodes. Nodes with overrides are kept unless ``remove_overrides`` is true."""
         result = self.find(node_names)
         skipped_ids = []
         if not remove_overrides:
             skipped_ids = [removed.node.id for removed in result.nodes if removed.has_overrides]
-        # Someone who names a node expects it to go, so only a general clean-up may pass over one.
+        # A general cleanup may skip nodes, but skipping an explicitly requested node is an error.
         if node_names and skipped_ids:
             raise SettingsError(
                 f"node {format_names(skipped_ids)} still has overrides",
@@ -178,7 +192,7 @@ class RemovedNodeCleaner:
         # Remove the rules first. Without the node's data, they would look like rules for a future node.
         if rules := {rule for removed in nodes for rule in removed.rules}:
             self._editor.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
-        # That has rewritten those nodes' documents, so what was collected about them is out of date.
+        # Removing the rules has changed the documents of the affected nodes, so read them again.
         for index, removed in enumerate(nodes):
             if removed.rules:
                 nodes[index] = self._collect_node_data(removed.node, ())
@@ -189,32 +203,32 @@ class RemovedNodeCleaner:
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
     def select_forgotten_ids(self, result: ForgetResult, node_names: Sequence[str]) -> set[str]:
-        """Return the IDs of the nodes that are forgotten now, given the result of ``forget``."""
+        """Return the IDs of the nodes to treat as forgotten, given the result of ``forget``."""
         forgotten_ids = set(result.forgotten_ids or ())
         if not node_names:
-            # A node that was forgotten before may have kept records, but is no longer in the inventory.
+            # Include previously forgotten nodes, which may still have sync records but are not in the inventory.
             known_ids = {node.id for node in (*self._existing.nodes, *self._inventory.nodes)}
             forgotten_ids |= {
                 node_id
                 for node_id in self._records.keys() - known_ids
                 if not self._may_exist_elsewhere(self._collect_node_data(Node(node_id), ()))
             }
-        # A level without a node may be named like a node that exists.
+        # An orphaned level may have the same name as an existing node.
         return forgotten_ids - {node.id for node in self._existing.nodes}
 
     def _has_data_to_forget(self, removed_node: RemovedNode) -> bool:
-        """Return whether anything of a node is stored beyond what is always kept."""
+        """Return whether a removed node has any stored data that can be deleted."""
         has_documents = any(document.digests or document.has_record for document in removed_node.documents)
         has_fqdn_only = any(not self._records[removed_node.node.id][source] for source in removed_node.sources)
         return has_documents or has_fqdn_only or bool(removed_node.rules)
 
     def _may_exist_elsewhere(self, removed_node: RemovedNode) -> bool:
-        """Return whether a node's absence proves nothing, because the listed directory was not its only source."""
+        """Return whether a node that is missing from the listed directory may still exist in another location."""
         has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
         return self._existing.is_partial and (has_other_source or not removed_node.sources)
 
     def _select_missing_nodes(self, node_names: Sequence[str]) -> list[Node]:
-        """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
+        """Return the removed nodes with the given names. Raises ``SettingsError`` if any of them still exists."""
         missing_nodes = self._list_missing_nodes()
         nodes_by_id = {node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._inventory.nodes)}
         inventory = replace(self._inventory, nodes=tuple(nodes_by_id.values()))
@@ -245,7 +259,7 @@ class RemovedNodeCleaner:
         missing_nodes = [
             replace(node, levels=()) if self._is_level_in_use(node.levels) else node for node in nodes_by_id.values()
         ]
-        # After a change of the level templates, an old level may be named like a node that exists.
+        # After the level templates have changed, an old level may have the same name as an existing node.
         missing_nodes += [
             Node(format_level_path(path) if value in present_ids else value, path)
             for value, path in vacant_levels.items()
@@ -259,7 +273,10 @@ class RemovedNodeCleaner:
 
     @cached_property
     def _level_values_in_use(self) -> set[str]:
-        """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
+        """The level values that existing nodes use, such as ``2`` in ``nodes=2``.
+
+        A replacement node that reuses a removed node's FQDN may also reuse its level value.
+        """
         inventory = self._inventory
         indexed_values = {node.id: get_innermost_value(node.levels) for node in inventory.nodes}
         occupied_values = set()
@@ -279,7 +296,10 @@ class RemovedNodeCleaner:
 
     @cached_property
     def _last_override_changes(self) -> dict[tuple[str, str], OverrideSummary]:
-        """The last change to each override document, by data source and level path. Empty without a history."""
+        """The last change to each override document, by data source and level path.
+
+        This is empty if the server does not keep a history.
+        """
         if not self._client.get_capabilities().supports_history:
             return {}
         return {
@@ -324,7 +344,7 @@ class RemovedNodeCleaner:
             retained_keys.discard("uid")
             removable_keys = values.keys() - retained_keys
 
-            # The digests let the removal notice a write that happens after this read.
+            # The digests are used to detect concurrent writes when the documents are cleared.
             digests = {}
             if overrides:
                 digests[OVERRIDES] = hash_document(overrides)
@@ -334,7 +354,7 @@ class RemovedNodeCleaner:
             if not digests and not is_recorded:
                 continue
 
-            # A rendered block can be made again from its rule. A raw override is someone's work, so we say whose.
+            # A rendered block can be recreated from its rule. A raw override cannot, so report its author.
             raw_keys = tuple(key for key, block in overrides.items() if not ledger.is_rendered(data_source, key, block))
             last_change = None
             if raw_keys:
@@ -350,7 +370,7 @@ class RemovedNodeCleaner:
             )
 
     def _remove_node(self, removed_node: RemovedNode) -> list[ConfigDBSyncError]:
-        """Remove a node's documents and, if none of them fails, its records. Return the failures."""
+        """Remove a node's documents and, if that succeeds, its sync records. Return any errors."""
         errors = []
         for document in removed_node.documents:
             try:
@@ -378,10 +398,10 @@ class RemovedNodeCleaner:
         )
 
     def _remove_records(self, removed_node: RemovedNode) -> None:
-        """Remove a node's ledger, its hierarchy, its index entry and its records, in that order.
+        """Remove a node's ledger, hierarchy, index entry and sync records, in that order.
 
-        Call this after clearing the overrides: without the ledger, rendered blocks would look like raw overrides. The
-        index entry and the records go last, so that an interrupted attempt can find the node again.
+        Clear the overrides first: the ledger lists the blocks rendered from rules, which would otherwise look like raw
+        overrides. The index entry and the sync records are removed last, so that a retry can still find the node.
         """
         node = removed_node.node
         if BOOKKEEPING_DATA_SOURCE in self._storage.definitions:
@@ -402,7 +422,7 @@ class RemovedNodeCleaner:
 
 
 def _find_overridable_keys(records: Collection[Record], values: Document, overrides: Document) -> set[str]:
-    """Return the keys that may be overridden in a file. If all of its records are unreadable, any key may be (R8)."""
+    """Return the keys that may be overridden in a file. If none of its sync records is readable, return all keys."""
     readable_records = [record for record in records if record != LOST_RECORD]
     if not readable_records:
         return {*values, *overrides} if records else set(overrides)

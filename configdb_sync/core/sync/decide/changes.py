@@ -1,4 +1,4 @@
-"""Decide on one document with the overrides that ConfigDB will have, and add its change to the node's plan."""
+"""Work out the upload and the file change for one document, and add them to the node's plan (F8)."""
 
 from __future__ import annotations
 
@@ -21,19 +21,22 @@ from configdb_sync.core.sync.read.node import OpenNode
 
 
 def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Rendering | None) -> Decision:
-    """Return what to upload and write for one document. Raises ``NodeFileError`` if that changes who the node is."""
+    """Decide what to upload and write for one document.
+
+    Raises ``NodeFileError`` if the overrides would change the keys that identify the node.
+    """
     source, remote = node_values.source, node.remote
-    # Nothing is stored yet, so the decision rests on the overrides that ConfigDB will have after this run.
+    # Nothing has been stored yet, so predict the overrides that ConfigDB will contain after this sync.
     overrides = predict_overrides(remote, rendering, source.data_source)
     outer_levels = remote.get_outer_levels(source.data_source)
-    keys_in_force = _list_keys_in_force(node_values, rendering)
-    decision = decide_document(node_values, outer_levels, overrides, keys_in_force=keys_in_force)
+    active_override_keys = _list_active_override_keys(node_values, rendering)
+    decision = decide_document(node_values, outer_levels, overrides, active_override_keys=active_override_keys)
     if not node.supports_writes:
-        # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
+        # This source has no writable files, so upload the values without applying any overrides.
         return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
     node.guard.check(source.path, decision.file_action, node_values.values, decision.target)
     if broken_file := node.broken_files.get(source.path):
-        # The decision was made for the stored version, but the write and the plan's digest concern the real file.
+        # The decision was based on the version in ConfigDB, but the write and the plan must refer to the broken file.
         action = FileAction.REPLACE if decision.file_action is FileAction.NONE else decision.file_action
         node_values = replace(node_values, source=replace(source, file=broken_file))
         return replace(decision, node_values=node_values, file_action=action)
@@ -41,20 +44,20 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
 
 
 def predict_overrides(remote: RemoteNode, rendering: Rendering | None, data_source: str) -> Document:
-    """Return the overrides that ConfigDB has at the node's level once ``rendering`` is stored."""
+    """Return the overrides that ConfigDB will contain at the node's level after ``rendering`` is stored."""
     overrides = remote.get_overrides(data_source)
     if rendering is not None and rendering.is_changed(data_source):
         return rendering.update_document(data_source, overrides)
     return overrides
 
 
-def _list_keys_in_force(node_values: NodeValues, rendering: Rendering | None) -> list[KeyPath]:
-    """Return the overridden keys at which a file may keep neither a change nor a value of unknown origin (F8)."""
+def _list_active_override_keys(node_values: NodeValues, rendering: Rendering | None) -> list[KeyPath]:
+    """Return the keys for which an active override must win over manual edits and values of unknown origin."""
     source = node_values.source
     if rendering is None or (not node_values.unknown_leaves and node_values.kept_values is None):
         return []
     keys = rendering.list_overridden_keys(source.data_source)
-    # If the recorded values lack a key, its rule goes to another file. A value that stayed here could hide it.
+    # If the base values lack a key, its rule is applied to another file. A value left in this file could hide the rule.
     hiding_paths = [
         path
         for path in node_values.unknown_leaves
@@ -67,7 +70,7 @@ def _list_keys_in_force(node_values: NodeValues, rendering: Rendering | None) ->
 def add_change(
     node: OpenNode, decision: Decision, rendering: Rendering | None, get_masker: Callable[[], Masker]
 ) -> None:
-    """List a document in the node's plan as changed or unchanged. Raises ``UnsafeError`` if it is withheld."""
+    """Add a document to the node's plan as changed or unchanged. Raises ``UnsafeError`` if the change is withheld."""
     data_source = decision.source.data_source
     updates_overrides = rendering is not None and rendering.is_changed(data_source)
     uploads_values = node.remote.get_values_digest(data_source) != decision.node_values.digest
@@ -99,7 +102,7 @@ def _build_document_change(remote: RemoteNode, decision: Decision, masker: Maske
         file_changes = diff_documents(source.file_values, decision.target, masker, memo)
     node_changes = value_changes if node_values.is_changed_on_node else ()
     for leaf in node_values.edited_leaves:
-        # A discarded edit is not among the uploaded changes, so it is shown against the value that we had written.
+        # A discarded edit is not part of the upload, so report it as a difference from the override value.
         written = replace_leaves({}, {leaf.path: leaf.written_values[-1]}, {})
         edited = replace_leaves({}, {leaf.path: leaf.file_value}, {})
         node_changes += diff_documents(written, edited, masker)

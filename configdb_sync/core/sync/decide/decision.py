@@ -1,4 +1,4 @@
-"""Pure functions that decide what a run does with one document of one node."""
+"""Pure functions that decide how to sync one document of one node (F8)."""
 
 from __future__ import annotations
 
@@ -29,15 +29,16 @@ from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 
 @dataclass(frozen=True)
 class Decision:
-    """What to do with one document, and what to record about it.
+    """The planned upload and file change for one document, and the data to save in its sync record.
 
     Attributes:
         effective: The effective data that ConfigDB must return after the upload.
-        target: The data that the file must hold. It equals ``effective``, except that undecided leaves and changes
-            that are not uploaded are left as they are.
-        overridden: The keys whose content in the file is not the node's own, before or after the write.
-        marker: The marker that the file must have.
-        undecided_leaves: The leaves of unknown origin whose override has ended. They stay until the user picks a side.
+        target: The data that the file must contain. It equals ``effective``, except that it preserves
+            ``undecided_leaves`` and any manual edits that are not uploaded.
+        overridden: The keys whose value in the file differs from the base value, before or after the write.
+        marker: The comment that must list the overridden keys in the file.
+        undecided_leaves: The keys whose override was removed, but whose value may have come from Fuel. They are left
+            unchanged until the user chooses a value.
     """
 
     node_values: NodeValues
@@ -56,7 +57,7 @@ class Decision:
 
     @property
     def ambiguous_keys(self) -> tuple[str, ...]:
-        """The top-level keys with a value that no record explains, and that stays in the file."""
+        """The top-level keys that will still contain a value that is marked as an override but has no sync record."""
         return tuple(dict.fromkeys(path[0] for path in _list_remaining_ambiguities(self.node_values, self.target)))
 
 
@@ -73,15 +74,15 @@ def decide_document(
     outer_levels: Sequence[LevelDocuments],
     overrides: Document,
     *,
-    keys_in_force: Collection[KeyPath] = (),
+    active_override_keys: Collection[KeyPath] = (),
 ) -> Decision:
-    """Return the decision for one document.
+    """Decide what to upload and write for one document.
 
-    ``outer_levels`` are the levels above the node's, root first, and ``overrides`` are those at the node's level.
-    ``keys_in_force`` are the keys that an override applies to. They reveal a rule that repeats the node's own value,
-    which ``overrides`` omit.
+    ``outer_levels`` contains the documents of the levels above the node, starting at the root. ``overrides`` is the
+    override document at the node's level. ``active_override_keys`` lists the keys that have an active override. It is
+    needed because a rule whose value equals the base value does not appear in ``overrides``.
 
-    For example, an override of ``debug`` changes the file and is named in its marker, but is not uploaded:
+    For example, an override of ``debug`` changes the file and is listed in its marker comment, but is not uploaded:
 
     >>> from configdb_sync.basics.hiera.documents import HieraReader
     >>> file = HieraReader().read(b"debug: false")
@@ -99,19 +100,19 @@ def decide_document(
             node_values, values, node_values.digest, target=values, file_action=FileAction.NONE, overridden={}
         )
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
-    # The file gets the effective data, except where that would destroy something that only the file has.
-    target = _add_kept_changes(effective, node_values, keys_in_force)
-    undecided_leaves = _find_undecided_leaves(node_values, target, keys_in_force)
+    # Write the effective data to the file, but preserve values that exist only in the file and would otherwise be lost.
+    target = _add_kept_changes(effective, node_values, active_override_keys)
+    undecided_leaves = _find_undecided_leaves(node_values, target, active_override_keys)
     if undecided_leaves:
         target = replace_leaves(target, undecided_leaves, file_values)
 
-    # The record and the marker are how the next run will tell our values from the node's own.
+    # The next sync uses the sync record and the marker to distinguish overrides from base values.
     overridden = _find_overridden_keys(node_values, file_values, target)
-    # The next run finds these leaves again even without a record, so their file need not be written to name them.
+    # The next sync can detect these keys even without a sync record, so do not rewrite the file just to mark them.
     evident_leaves = {*undecided_leaves, *_list_remaining_ambiguities(node_values, target)}
     evident_leaves -= set(node_values.source.marker.unknown)
-    doubts = [path for path in node_values.unknown_leaves if path not in evident_leaves]
-    marker = _build_marker(overridden, doubts)
+    uncertain_paths = [path for path in node_values.unknown_leaves if path not in evident_leaves]
+    marker = _build_marker(overridden, uncertain_paths)
     return Decision(
         node_values=node_values,
         effective=effective,
@@ -127,10 +128,10 @@ def decide_document(
 def _choose_file_action(
     file: HieraDocument | None, record: Record | None, target: Document, marker: Marker | None
 ) -> FileAction:
-    """Return what it takes for the node's file to hold ``target`` and ``marker``."""
+    """Return the action that is needed to make the node's file contain ``target`` and ``marker``."""
     if file is None:
         return FileAction.CREATE if target else FileAction.NONE
-    # Only a file that we created for an override is ours to remove. The node's own file stays, even if it is empty.
+    # Remove a file only if a sync created it to hold overrides. Any other file is kept, even if it is empty.
     if not target and record is not None and record.created:
         return FileAction.REMOVE
     has_target = target.keys() == file.values.keys() and all(
@@ -142,27 +143,30 @@ def _choose_file_action(
 
 
 def _find_undecided_leaves(
-    node_values: NodeValues, target: Document, keys_in_force: Collection[KeyPath]
+    node_values: NodeValues, target: Document, active_override_keys: Collection[KeyPath]
 ) -> dict[KeyPath, JsonOrAbsent]:
-    """Return the leaves of unknown origin that ``target`` would reset to the recorded value, with the file's value.
+    """Return the values of unknown origin that writing ``target`` would reset to their recorded base values.
 
-    While an override is in force, it decides the value, so it does not matter who wrote the file (F8).
+    The result maps each key to its current value in the file. Keys with an active override are excluded, because the
+    override determines their value regardless of who wrote the file.
     """
     undecided_leaves = {}
     for path, file_value in node_values.unknown_leaves.items():
         new_value = get_value(target, path)
         is_reset = is_json_equal(new_value, get_value(node_values.values_in_file, path))
-        is_in_force = any(is_overlapping(key, path) for key in keys_in_force)
-        if is_reset and not is_in_force and not is_json_equal(new_value, file_value):
+        is_overridden = any(is_overlapping(key, path) for key in active_override_keys)
+        if is_reset and not is_overridden and not is_json_equal(new_value, file_value):
             undecided_leaves[path] = file_value
     return undecided_leaves
 
 
-def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_force: Collection[KeyPath]) -> Document:
-    """Return the effective data with the changes that stay on the node, unless an override hides them.
+def _add_kept_changes(
+    effective: Document, node_values: NodeValues, active_override_keys: Collection[KeyPath]
+) -> Document:
+    """Combine the effective data with the manual edits that are kept on the node. Overrides take precedence.
 
-    This applies the overrides to the file's values, leaf by leaf. So a rule on ``db.port`` neither removes a new
-    ``db.user``, nor brings back the ``db.password`` of a mapping that was deleted.
+    The overrides are applied to the file's values one key at a time. For example, a rule for ``db.port`` does not
+    remove a manually added ``db.user``, and does not restore the ``db.password`` of a deleted mapping.
     """
     kept_values = node_values.kept_values
     if kept_values is None:
@@ -170,15 +174,15 @@ def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_forc
     leaves: dict[KeyPath, JsonOrAbsent] = {}
     for path in find_changed_paths(dict(node_values.values), dict(effective)):
         leaves |= iter_leaves(get_value(effective, path), path)
-    leaves |= {key: get_value(effective, key) for key in keys_in_force}
-    # A part of a block would hide the rest of it from a first-match lookup.
+    leaves |= {key: get_value(effective, key) for key in active_override_keys}
+    # Add missing blocks in full. In a first-match lookup, a partial block would hide the block's other keys.
     missing_keys = {path[0] for path in leaves} - kept_values.keys()
     values = {**kept_values, **{key: block for key, block in effective.items() if key in missing_keys}}
     return replace_leaves(values, leaves, values)
 
 
 def _build_marker(overridden: Mapping[str, OverriddenKey], unknown_leaves: Collection[KeyPath]) -> Marker | None:
-    """Return the marker for a file after the write."""
+    """Return the marker comment that lists the file's overridden keys after the write, or None if there are none."""
     changed, added = [], []
     for key, state in overridden.items():
         for path in find_changed_paths(state.node_value, state.written_values[-1], (key,)):
@@ -194,7 +198,7 @@ def _build_marker(overridden: Mapping[str, OverriddenKey], unknown_leaves: Colle
 def _has_nothing_to_merge(
     file: HieraDocument, node_values: NodeValues, outer_levels: Sequence[LevelDocuments], overrides: Document
 ) -> bool:
-    """Return whether nothing is merged with the file's data. This is the fast path for most documents."""
+    """Return whether the file is unaffected by overrides and higher levels. Most documents take this fast path."""
     return (
         bool(node_values.values)
         and node_values.values is file.values
@@ -207,7 +211,7 @@ def _has_nothing_to_merge(
 def _find_overridden_keys(
     node_values: NodeValues, file_values: Document, target_values: Document
 ) -> dict[str, OverriddenKey]:
-    """Return the keys whose value in the file differs from the node's own, before or after the write."""
+    """Return the keys whose value in the file differs from the base value, before or after the write."""
     overridden = {}
     for key in dict.fromkeys([*node_values.values_in_file, *file_values, *target_values]):
         node_value = node_values.values_in_file.get(key, ABSENT)
@@ -220,7 +224,7 @@ def _find_overridden_keys(
 
 
 def get_keys_overridden_after_write(decision: Decision) -> dict[str, OverriddenKey]:
-    """Return the keys that are overridden after a successful write, without the file's previous content."""
+    """Return the overridden keys to record after a successful write. Values from before the write are dropped."""
     overridden = {}
     for key, overridden_key in decision.overridden.items():
         final_value = overridden_key.written_values[-1]

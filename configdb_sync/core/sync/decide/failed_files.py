@@ -1,4 +1,4 @@
-"""Tell whether a file that could not be planned matters to the node's overrides, and so to a deployment (F8)."""
+"""Determine whether a file that failed to sync affects any overrides, and therefore the deployment (F8)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 
 
 def is_affected_by_overrides(node: OpenNode, error: ConfigDBSyncError, rendering: Rendering | None) -> bool:
-    """Return whether a file that could not be planned has an override, needs one, or may hide one (F8)."""
+    """Return whether a file that failed during planning contains, should contain, or may hide an override."""
     data_source, file = error.data_source or "", node.snapshot.files.get(error.file or "")
     content = b"" if file is None else file.content
     record = node.records.local.get(data_source)
@@ -19,13 +19,16 @@ def is_affected_by_overrides(node: OpenNode, error: ConfigDBSyncError, rendering
         return True
     if rendering is None:
         return isinstance(error, ConfigDBError) or node.remote.has_overrides(data_source)
-    # Puppet may be able to read a file that we cannot parse, so only its text can show what it hides.
+    # Puppet may be able to read a file that we cannot parse, so search the raw text for overridden keys.
     may_hide_override = any(_may_define_key(content, key[0]) for key in rendering.targets)
     return may_hide_override or bool(rendering.list_overridden_keys(data_source))
 
 
 def _may_define_key(content: bytes, key: str) -> bool:
-    """Return whether YAML text has a key at any depth. ``lma::debug`` and ``debug_level`` are not ``debug``."""
+    """Return whether YAML text appears to define a key at any depth.
+
+    Only whole names match: ``debug`` matches neither ``lma::debug`` nor ``debug_level``.
+    """
     pattern = rf"""(?<![\w:./-]){re.escape(key)}["']?\s*:(?!:)"""
     text_without_comments = re.sub(r"(?m)^[ \t]*#[^\r\n]*", "", content.decode(errors="replace"))
     return re.search(pattern, text_without_comments) is not None

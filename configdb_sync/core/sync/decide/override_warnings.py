@@ -1,4 +1,4 @@
-"""Warn about overrides that are expired, have no effect, leave stale values or reach no node (U32)."""
+"""Warn about overrides that have expired, have no effect, cause stale values or match no node (U32)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def find_override_warnings(
 ) -> Iterator[OverrideWarning]:
     """Yield the warnings about one node's overrides, given the decision on each data source."""
     file_values = {name: item.source.file_values for name, item in decisions.items() if item.source.document}
-    # A file with only undecided values is not written, so a sync would not make their warning go away.
+    # Skip unchanged files. If an expired value is waiting for the user's decision, a sync would not clear the warning.
     changed_sources = {change.data_source for change in node.plan.changes}
     changing_files = {name: values for name, values in file_values.items() if name in changed_sources}
     yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, node.context.rules.now)
@@ -43,7 +43,7 @@ def find_override_warnings(
     yield from find_blocked_change_warnings(rendering)
     yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
     yield from find_stale_value_warnings(rendering)
-    # Our commands warn when an override is set. That of another tool is first seen here.
+    # configdb-sync shows these warnings when it sets an override. Overrides from other tools are first checked here.
     pending_raw = [override for override in rendering.data.raw if find_pending_sources(rendering, override.key)]
     yield from find_interpolation_warnings(pending_raw)
     yield from find_literal_key_warnings(pending_raw)
@@ -61,9 +61,9 @@ def find_orphan_warnings(
     *,
     can_forget: bool,
 ) -> Iterator[OverrideWarning]:
-    """Yield a warning for the overrides of each node that is not in the environment.
+    """Yield warnings about overrides for nodes that are not in the environment.
 
-    ``node_ids`` are all of the environment's nodes, and ``examined_nodes`` those that the run examined.
+    ``node_ids`` lists all nodes in the environment. ``examined_nodes`` lists the nodes that this sync examined.
     """
     alternative = "`configdb-sync node forget`" if can_forget else "check that the node is running"
     hint = f"use `configdb-sync node replace OLD NEW` or {alternative}"
@@ -81,7 +81,7 @@ def find_orphan_warnings(
 def _list_abandoned_levels(
     inventory: Inventory, examined_nodes: Collection[Node], node_ids: Collection[str]
 ) -> Iterator[LevelPath]:
-    """Yield the stored levels of single nodes that belong to none of the environment's ``node_ids``."""
+    """Yield the node levels in ConfigDB that do not belong to any node in ``node_ids``."""
     addresses = inventory.addresses
     level_values = {node.id: get_innermost_value(node.levels) for node in (*inventory.nodes, *examined_nodes)}
     occupied_values = {level_values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}

@@ -1,4 +1,4 @@
-"""What a plan says about a document besides its changes: notes, and the questions for the operator (U36)."""
+"""Add notes about a document to the sync plan, and report values that require the operator's decision (U36)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
-from configdb_sync.core.sync.attribute.hand_edits import (
+from configdb_sync.core.sync.attribute.manual_edits import (
     build_unrestored_error,
     describe_lost_symbols,
     is_changed_externally,
@@ -27,8 +27,8 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
 _MAX_KEYS_LENGTH = 200
 
 
-def add_notes_and_doubts(node: OpenNode, decision: Decision, get_masker: Callable[[], Masker]) -> None:
-    """Add to the node's plan what the operator must know about a document, and what only the operator can decide."""
+def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Callable[[], Masker]) -> None:
+    """Add a document's notes and warnings to the node's plan, and any problems that the operator must resolve."""
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
     _report_node_changes(plan, node_values, get_masker)
     plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
@@ -59,7 +59,7 @@ def _describe_rebuilt_file(decision: Decision, file: NodeFile, masker: Masker) -
 
 
 def _report_node_changes(plan: PlanBuilder, node_values: NodeValues, get_masker: Callable[[], Masker]) -> None:
-    """Tell the user about the changes in a file that do not reach ConfigDB."""
+    """Report the changes in a file that are not uploaded to ConfigDB."""
     source = node_values.source
     # A withheld upload is already reported as a problem.
     is_withheld = any(change.data_source == source.data_source for change in plan.unsafe_changes)
@@ -76,12 +76,15 @@ def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Cal
     source, node_values = decision.source, decision.node_values
     if node_values.taken_over_leaves:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.taken_over_leaves)
-        yield f"{source.path}: Fuel now has the overridden values of {keys}, so they stay without an override"
-    if unasked_leaves := [path for path in node_values.unknown_leaves if path not in decision.undecided_leaves]:
-        keys = format_names(format_key(get_masker().mask_path(path)) for path in unasked_leaves)
         yield (
-            f"{source.path}: cannot tell who owns the values of {keys}; without an override, you will be asked"
-            " whether they are Fuel's own values now"
+            f"{source.path}: Fuel now sets the same values as the overrides of {keys}, so these values apply even"
+            " without an override"
+        )
+    if uncertain_leaves := [path for path in node_values.unknown_leaves if path not in decision.undecided_leaves]:
+        keys = format_names(format_key(get_masker().mask_path(path)) for path in uncertain_leaves)
+        yield (
+            f"{source.path}: cannot tell whether Fuel has also set the overridden values of {keys}; when the override"
+            " is removed, you will be asked whether to keep them"
         )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
@@ -97,19 +100,19 @@ def list_parser_notes(path: str, document: HieraDocument) -> list[str]:
 def _build_unknown_origin_error(
     source: SourceDocument, masked_keys: Sequence[KeyPath], node_id: str, environment_id: int, *, has_secret: bool
 ) -> UnknownOriginError:
-    """Return the error for the keys of a file that keep the value of an override that has ended."""
+    """Return the error for values that were left in a file after their override was removed."""
     keys_text = sanitize_line(format_names(map(format_key, masked_keys)), _MAX_KEYS_LENGTH)
     command = f"configdb-sync sync --env {environment_id}"
     alternative = f"revert it with `{command} --accept-configdb`"
     if has_secret:
-        # Reverting could bring back a password that Fuel has retired, so the safe way comes first.
+        # Reverting could restore an obsolete password, so suggest the safer option first.
         alternative = (
             f"have Fuel write it again with `configdb-sync deploy --env {environment_id}`; use --accept-configdb only"
             " if the earlier secret is still valid"
         )
-    reason = "its record is lost" if source.ambiguous_leaves else "it may be Fuel's own by now"
+    reason = "its sync record is lost" if source.ambiguous_leaves else "Fuel may have set the same value since"
     return UnknownOriginError(
-        f"the override of {keys_text} has ended, but its value stays because {reason}",
+        f"the override of {keys_text} was removed, but its value was left in the file because {reason}",
         hint=f"keep it with `{command} --accept-node`, or {alternative}",
         node=node_id,
         file=source.path,

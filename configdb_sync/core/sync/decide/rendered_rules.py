@@ -1,4 +1,4 @@
-"""Render the override rules on a node's own values, and note in its ledger what they make stale (U32)."""
+"""Apply the override rules to a node's base values, and track the values that overrides make stale (U32)."""
 
 from __future__ import annotations
 
@@ -40,16 +40,21 @@ from configdb_sync.infrastructure.store.records import Record
 def render_rules(
     node: OpenNode, inventory_node: Node, data_sources: Collection[str], documents: Mapping[str, NodeValues]
 ) -> tuple[RuleSet, Rendering | None]:
-    """Turn the rules into this node's override documents. The rendering is None if nothing is or was overridden.
+    """Render the rules into override documents for one node, without storing anything.
 
-    A rule names one leaf, but ConfigDB replaces whole top-level keys. So the rule ``db.port=3307`` on a file with
-    ``db: {host: a, port: 3306}`` is rendered as ``db: {host: a, port: 3307}``. If Fuel changes the host, that block
-    would hide the new one. Rules are therefore rendered in every run, on the values that it is about to upload.
+    A rule sets a single key, but ConfigDB replaces whole top-level blocks. For a file that contains
+    ``db: {host: a, port: 3306}``, the rule ``db.port=3307`` is therefore rendered as ``db: {host: a, port: 3307}``. If
+    Fuel later changed the host, this block would hide the change. To prevent that, every sync renders the rules again
+    from the values it is about to upload.
 
-    The node's *ledger* lists the blocks that came from rules, as opposed to raw overrides. Nothing is stored here.
+    The node's *ledger* lists the rendered blocks, to distinguish them from raw overrides.
+
+    Returns:
+        The rule set that was used, and the rendering. The rendering is None if the node has no current or past
+            overrides.
     """
     rules, remote = node.context.rules, node.remote
-    records = {name: own.source.record for name, own in documents.items() if own.source.record}
+    records = {name: node_values.source.record for name, node_values in documents.items() if node_values.source.record}
     has_overrides_in_files = any(record.overridden for record in records.values())
     has_overrides = has_overrides_in_files or any(map(remote.has_overrides, documents))
 
@@ -63,18 +68,20 @@ def render_rules(
         return rule_set, None
 
     data = _collect_rendering_inputs(node, inventory_node, data_sources, documents, ledger)
-    # Only this run sees both the old and the new values, so it must note what the overrides make stale.
+    # Stale values must be recorded now, because only this sync sees both the old and the new values.
     replaced_values = {
-        name: remote.get_values(name) for name, own in documents.items() if own.digest != remote.get_values_digest(name)
+        name: remote.get_values(name)
+        for name, node_values in documents.items()
+        if node_values.digest != remote.get_values_digest(name)
     }
     ledger = add_stale_values_to_ledger(data, replaced_values, records, active_rules)
     return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
 
 
 def _may_have_had_overrides(node: OpenNode, ledger: Ledger) -> bool:
-    """Return whether a node needs a rendering so that the end of an override is recorded, and then deployed."""
+    """Return whether a node may have had overrides whose removal still has to be recorded and deployed."""
     if node.options.ambiguity_winner is Accept.CONFIGDB:
-        # After a restore, this run may take back an override that only the files remember.
+        # After a restore, this sync may revert an override that exists only in the node's files.
         return True
     return ledger != Ledger() or bool(node.context.get_tracked_keys(node.id))
 
@@ -86,12 +93,12 @@ def _collect_rendering_inputs(
     documents: Mapping[str, NodeValues],
     ledger: Ledger,
 ) -> NodeData:
-    """Return the node's documents as ConfigDB will have them after the upload, and Hiera's order of them."""
+    """Return the node's documents as they will be in ConfigDB after the upload, with their Hiera lookup order."""
     remote = node.remote
-    # A document that this run cannot read still decides where rules go, so its stored values stand in.
+    # An unreadable file still affects which files the rules apply to, so use its values from ConfigDB.
     values = {name: documents[name].values if name in documents else remote.get_values(name) for name in data_sources}
 
-    # The order depends on the node's facts, which Puppet takes from the base files as they are.
+    # The lookup order depends on the node's facts, which Puppet reads from the current base files.
     base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
     node_hierarchy = hierarchy.from_json(node.hierarchy or remote.hierarchy)
     order = LayerBuilder(node.options.data_sources).order_sources(values | base_values, node_hierarchy)
@@ -116,12 +123,12 @@ def follow_plugin_copies(
     """Correct the overrides that plugins have copied. Return the new rendering, and the documents that changed."""
     stored_values = fetch_outdated_values(documents, node.remote)
     copies, corrected = follow_copies(documents, stored_values, rendering, node.options.accept)
-    for own in corrected.values():
-        log_step(node.id, own.source.path, "has a copy of an override that has since changed or ended")
+    for node_values in corrected.values():
+        log_step(node.id, node_values.source.path, "has a copy of an override that has since been changed or removed")
     data = rendering.data
     if not corrected and copies == data.ledger.plugin_copies:
         return rendering, {}
-    values = {**data.values, **{name: own.values for name, own in corrected.items()}}
+    values = {**data.values, **{name: node_values.values for name, node_values in corrected.items()}}
     data = replace(data, values=values, ledger=replace(data.ledger, plugin_copies=copies))
     return render(data, rule_set, node.context.rules.now), corrected
 
@@ -129,15 +136,15 @@ def follow_plugin_copies(
 def add_stale_values_to_ledger(
     data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Collection[Rule]
 ) -> Ledger:
-    """Return the node's ledger, updated with the values that overrides make stale.
+    """Return the node's ledger, updated with the values that are stale because of overrides.
 
-    These are Fuel's new values that a raw override or a rule's list holds back, and overridden values that Fuel has
-    copied to ``globals``.
+    A value can be stale in two ways. A raw override, or a rule that sets a list, may hide a newer value from Fuel.
+    Alternatively, Fuel may have copied an overridden value to ``globals.yaml``.
 
     Args:
-        stored_values: The stored values of the data sources that are about to be uploaded.
-        records: What earlier runs wrote to the node's files, by data source.
-        rules: The rules in force on the node.
+        stored_values: The current ConfigDB values of the data sources that are about to be uploaded.
+        records: The node's sync records, by data source.
+        rules: The active rules for the node.
     """
     held_back: set[HeldBackValue] = set()
     for override in data.raw:
@@ -156,7 +163,7 @@ def add_stale_values_to_ledger(
 def _find_copies_of_written_values(
     data: NodeData, stored_values: Documents, records: Mapping[str, Record]
 ) -> Iterator[CopiedValue]:
-    """Yield the overrides that Fuel's task has read from its input files and put into a new ``globals``."""
+    """Yield the overrides that Fuel's ``globals`` task has copied from its input files to a new ``globals.yaml``."""
     if GLOBALS not in stored_values:
         return  # The file has not changed, so it has no new copies.
     old_globals, new_globals = stored_values[GLOBALS], data.values[GLOBALS]
@@ -168,10 +175,10 @@ def _find_copies_of_written_values(
 def _find_copies_of_repeated_values(
     data: NodeData, stored_values: Documents, rules: Collection[Rule]
 ) -> Iterator[CopiedValue]:
-    """Yield the values in ``globals`` that were Fuel's, and that only a rule still holds there.
+    """Yield the values in ``globals.yaml`` that used to come from Fuel, but now come only from a rule.
 
-    Suppose that both Fuel and a rule say ``debug: true``, and Fuel changes to false. ``globals`` does not change, but
-    it now has its value from the rule.
+    For example, both Fuel and a rule set ``debug: true``, and Fuel's value then changes to false. ``globals.yaml`` does
+    not change, but its value now depends on the rule.
     """
     globals_values = data.values.get(GLOBALS, {})
     for data_source, rule in product(filter(is_read_by_globals_task, stored_values), rules):

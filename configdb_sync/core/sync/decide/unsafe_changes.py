@@ -1,4 +1,4 @@
-"""Withhold the changes that remove too many keys until the operator approves them (F5, RUN-01)."""
+"""Withhold changes that remove too many keys, until the operator approves them (F5, F8, RUN-01)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _MAX_LISTED_KEYS = 5
 
 
 def find_excessive_loss(before: Document, after: Document, max_share: float) -> tuple[str, ...]:
-    """Return the removed keys if they are all keys or more than ``max_share`` of them, else an empty tuple."""
+    """Return the removed top-level keys if too many were removed, and otherwise an empty tuple.
+
+    Too many means all keys, or a fraction greater than ``max_share``.
+    """
     removed_keys = tuple(key for key in before if key not in after)
     if removed_keys and (not after or len(removed_keys) > max_share * len(before)):
         return removed_keys
@@ -31,9 +34,9 @@ def find_excessive_loss(before: Document, after: Document, max_share: float) -> 
 
 
 def check_safety(node: OpenNode, decision: Decision, change: DocumentChange) -> None:
-    """Raise ``UnsafeError`` and note it in the plan if a change removes too many keys, and is not approved.
+    """Raise ``UnsafeError`` if an unapproved change removes too many keys, and record the change in the plan.
 
-    That covers both ConfigDB and the file. Keys that only an override added to the file do not count.
+    Both the upload and the file write are checked. Keys that were added to the file by an override are ignored.
     """
     source, max_share = decision.source, node.options.unsafe_share
     if source.document is None or _can_withhold_upload_alone(node, source):
@@ -62,7 +65,10 @@ def check_safety(node: OpenNode, decision: Decision, change: DocumentChange) -> 
 
 
 def _can_withhold_upload_alone(node: OpenNode, source: SourceDocument) -> bool:
-    """Return whether a file that has lost most keys still gets its overrides. A base file is damaged then (F8)."""
+    """Return whether overrides can still be written to a file whose upload is withheld for losing too many keys.
+
+    This is never allowed for a base file such as ``astute.yaml``, where such a loss indicates damage.
+    """
     is_restore = node.options.node_changes is ChangeHandling.UNDO
     return node.supports_writes and not source.evidence.is_base_file and not is_restore
 
@@ -70,20 +76,25 @@ def _can_withhold_upload_alone(node: OpenNode, source: SourceDocument) -> bool:
 def withhold_shrunken_uploads(
     node: OpenNode, inventory_node: Node, documents: Mapping[str, NodeValues]
 ) -> dict[str, NodeValues]:
-    """Return the shrunken computed files with the values to store, and note in the plan which need approval."""
+    """Withhold the upload of generated files that have lost too many keys, unless the change is approved.
+
+    Withheld changes are added to the plan. Return the values to store for each affected data source.
+    """
     context, plan, remote = node.context, node.plan, node.remote
     if plan.uses_hiera_backend and node.options.stage is not None:
-        return {}  # Puppet would deploy the old version that ConfigDB keeps.
+        return {}  # Puppet reads from ConfigDB here, so withholding the upload would deploy the old values.
     shrunken_documents = {}
     for name, stored_values in fetch_outdated_values(documents, remote).items():
-        own, source = documents[name], documents[name].source
+        node_values, source = documents[name], documents[name].source
         if source.document is None or not _can_withhold_upload_alone(node, source):
             continue
         rules = context.rules.rule_set.list_possible_rules(context.rules.now, inventory_node)
         overridden_keys = {rule.key[0] for rule in rules}.union(
             remote.get_overrides(name), *(overrides for _, overrides in remote.get_outer_levels(name))
         )
-        withheld = _withhold_shrunken_upload(node.id, own, stored_values, overridden_keys, node.options.unsafe_share)
+        withheld = _withhold_shrunken_upload(
+            node.id, node_values, stored_values, overridden_keys, node.options.unsafe_share
+        )
         if withheld is None:
             continue
         withheld_values, change = withheld
@@ -93,20 +104,22 @@ def withhold_shrunken_uploads(
             plan.unsafe_changes.append(change)
             plan.problems.append(_build_unsafe_error(change, is_upload_only=True))
         else:
-            # The operator has reviewed this change, so it is no edit to show in the overview or to restore.
+            # The operator has approved this change, so do not track it as a manual edit.
             earlier_edits = source.values_before_edits
-            shrunken_documents[name] = replace(own, is_changed_on_node=False, values_before_edits=earlier_edits)
+            shrunken_documents[name] = replace(node_values, is_changed_on_node=False, values_before_edits=earlier_edits)
     return shrunken_documents
 
 
 def _withhold_shrunken_upload(
     node_id: str, node_values: NodeValues, stored_values: Document, overridden_keys: Collection[str], max_share: float
 ) -> tuple[NodeValues, UnsafeChange] | None:
-    """If a computed file has lost too many keys, return it with ConfigDB's old values, and the change to approve.
+    """Withhold the upload of a generated file if it has lost too many keys. Otherwise return None.
 
-    The file itself stays as it is, and gets its overrides (F8). Rules are rendered on ConfigDB's values, so the
-    top-level ``overridden_keys`` follow the file at once. An old block would otherwise return to the file with its old
-    passwords.
+    The result contains the document with ConfigDB's old values, and the change that needs approval. The file keeps its
+    new contents and still receives its overrides.
+
+    The blocks in ``overridden_keys`` are uploaded immediately, because rules are rendered from ConfigDB's values.
+    Otherwise, an old block could be written back to the file, including its old passwords.
     """
     source = node_values.source
     file_values = node_values.values_in_file

@@ -1,4 +1,4 @@
-"""The override rules as one run sees them (U32)."""
+"""Load and refresh the override rules that a sync applies (U32)."""
 
 from __future__ import annotations
 
@@ -30,10 +30,13 @@ class RunRules:
         self.masker = build_masker(masker, bookkeeping, self.rule_set)
 
     def get_current_rules(self, ledger: Ledger) -> RuleSet:
-        """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
+        """Return the rules to render for a node.
 
-        If the node's ledger shows that another machine, such as a pipeline, has rendered a newer revision, the rules
-        are read again, so that this run does not revert it.
+        Another client, such as a CI pipeline, may have applied newer rules to the node. If the node's ledger shows a
+        newer revision, the rules are reloaded so that this sync does not revert that change.
+
+        Raises:
+            DamagedRulesError: The stored rules have been lost.
         """
         with self._lock:
             if ledger.revision > self.rule_set.revision:
@@ -42,7 +45,7 @@ class RunRules:
             return self.rule_set
 
     def has_secret_rule_ended(self, key: KeyPath, value: JsonOrAbsent) -> bool:
-        """Return whether a value is secret, and a rule that gave it to the key was removed, replaced or has expired."""
+        """Return whether ``value`` is a secret that was set by a rule that is now removed, replaced or expired."""
         if self.masker.mask(key, value) == value:
             return False
         rule_set = self.rule_set
@@ -58,11 +61,13 @@ class RunRules:
     def rerender_if_rules_changed(
         self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]
     ) -> None:
-        """Render a node's overrides again if the rules have changed since ``revision``, which this run just wrote.
+        """Render a node's overrides again if the rules have changed since this sync stored ``revision``.
 
-        A pipeline that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
-        if its block is still stored. If the new rendering differs, the run's verification of the effective data fails,
-        so the outdated file is not written.
+        The client that changed the rules may not have updated this node. For example, renewing an expired rule writes
+        nothing while the rule's block is still stored.
+
+        If the new overrides differ, the sync's later check of the effective data fails, which prevents an outdated file
+        from being written.
         """
         with self._lock:
             self._reload_rules(storage)
@@ -74,7 +79,7 @@ class RunRules:
             storage.write_rendering(render(data, rule_set, self.now), rule_set.revision, data_sources)
 
     def _reload_rules(self, storage: OverrideStorage) -> None:
-        """Read the rules again. If their revision has changed, use them and mask the secrets that they add."""
+        """Reload the rules. If their revision has changed, also add any new secrets to the masker."""
         rule_set = storage.read_rules()
         if rule_set.revision != self.rule_set.revision:
             self.rule_set, self.masker = rule_set, build_masker(self.masker, {}, rule_set)
@@ -83,7 +88,8 @@ class RunRules:
         """Return a digest of the rules that apply to a node, for its fingerprint."""
         rule_set = rule_set or self.rule_set
         rules = select_active_rules(rule_set.rules, node, self.now)
-        # A new reason ends the warning about a changed list, and the fingerprint keeps the warnings.
+        # For list rules, the digest must include the rule's reason. Changing the reason clears the warning about a
+        # changed list, and warnings are cached in the fingerprint.
         digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
         digests += [attempt.digest for attempt in rule_set.attempts if node.id not in attempt.started_ids]
         for stable in rule_set.get_stable(node).values():

@@ -1,7 +1,7 @@
 """Rebuild the files that ``node restore`` cannot parse (U36, U42).
 
-The run goes on as if such a file were as the last sync left it, so the usual steps undo the uploaded edits and apply
-the present overrides. Only the write knows about the broken file, which it copies and then replaces.
+A broken file is replaced in memory with the version from the last sync. The usual steps then undo any uploaded edits
+and apply the current overrides. Finally, the write step backs up the broken file on the node and overwrites it.
 """
 
 from __future__ import annotations
@@ -21,10 +21,12 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 def rebuild_broken_files(
     context: RunContext, snapshot: NodeSnapshot, paths: Mapping[str, str], *, may_be_empty: bool = True
 ) -> NodeSnapshot:
-    """In a restore, return the snapshot with the stored version of each broken file among ``paths``.
+    """Return a copy of the snapshot in which broken files are replaced with their last synced versions.
 
-    ``paths`` is keyed by data source. A file without a reliable stored version is left, so that parsing it reports
-    the problem. Raises ``ConfigDBError`` and ``StateError``.
+    This has an effect only during a restore. ``paths`` maps data sources to the files to check. A file without a
+    reliable stored version is left unchanged, and causes a parse error later.
+
+    Raises ``ConfigDBError`` or ``StateError`` if the stored data cannot be read.
     """
     if context.run.options.node_changes is not ChangeHandling.UNDO or not context.remote.exists:
         return snapshot
@@ -45,8 +47,8 @@ def _is_broken(context: RunContext, file: NodeFile, *, may_be_empty: bool) -> bo
 
 
 def _iter_stored_versions(context: RunContext, node_id: str, files: Mapping[str, NodeFile]) -> Iterator[NodeFile]:
-    """Yield the files with the data that the last sync left in them, and with the digest that it recorded."""
-    # The node's level usually follows from its base files, but those may be the broken ones.
+    """Yield a reconstruction of each file as of the last sync, with the digest from its sync record."""
+    # The node's level is normally derived from its base files. They may be broken, so use the inventory instead.
     options = context.run.options
     inventory = load_inventory(
         context.run.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns={}

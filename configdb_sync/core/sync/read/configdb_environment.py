@@ -1,4 +1,8 @@
-"""Read an environment's levels and data sources from ConfigDB, and create those that are missing (U6)."""
+"""Read an environment's levels and data sources from ConfigDB, and create any that are missing (U6, U31).
+
+The *bookkeeping* data source is reserved for configdb-sync's metadata. The *home tenant* owns the environment's new
+data sources, which are grouped in a ConfigDB component called the *home component*.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +50,7 @@ LevelDocuments = tuple[Document, Document]
 
 
 class RemoteEnvironment:
-    """One run's view of an environment in ConfigDB. Thread-safe."""
+    """Access to an environment in ConfigDB, with data cached for the duration of one sync. Thread-safe."""
 
     def __init__(
         self,
@@ -80,9 +84,11 @@ class RemoteEnvironment:
         self._etags: dict[LevelPath, dict[int, Etags] | None] = {}
 
     def load(self) -> None:
-        """Read the environment.
+        """Read the environment from ConfigDB.
 
-        Raises ``EnvironmentMismatchError`` if its levels differ from the settings, or if fuel-plugin-lcm filled it.
+        Raises:
+            EnvironmentMismatchError: The environment's levels differ from the settings, or it was populated by
+                fuel-plugin-lcm.
         """
         self._environment = self._client.get_environment(self._environment_id)
         self._was_missing = self._environment is None
@@ -109,10 +115,12 @@ class RemoteEnvironment:
         self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
 
     def _reject_lcm_environment(self) -> None:
-        """Raise ``EnvironmentMismatchError`` if the environment has the directory documents of fuel-plugin-lcm (U31).
+        """Raise ``EnvironmentMismatchError`` if the environment was populated by fuel-plugin-lcm.
 
-        A sync would ignore their overrides, or take the file names in ``override/node`` for keys. An environment with
-        bookkeeping has passed this check, so data sources with these names were added for files since.
+        That plugin stores a whole directory in one document. A sync would ignore the overrides in such a document, or
+        mistake the file names in ``override/node`` for keys.
+
+        The check is skipped if the bookkeeping data source exists, because the environment has then passed it before.
         """
         if self._bookkeeping_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
             raise EnvironmentMismatchError(
@@ -122,9 +130,9 @@ class RemoteEnvironment:
             )
 
     def _load_recorded_levels(self, recorded_levels: Levels | None) -> None:
-        """Adopt the recorded level templates. Raises ``EnvironmentMismatchError`` if the settings have other ones.
+        """Remember the stored level templates, and raise ``EnvironmentMismatchError`` if the settings differ.
 
-        With other templates, nodes would lose their overrides (U6).
+        Different templates would move the nodes to other levels, where their overrides no longer apply.
         """
         self._recorded_levels = recorded_levels
         if recorded_levels is not None and not self._addresses.starts_with(recorded_levels):
@@ -137,7 +145,7 @@ class RemoteEnvironment:
             )
 
     def _store_level_templates(self) -> None:
-        """Store the level templates for later runs and commands. The default templates need no record."""
+        """Store the level templates for later syncs and commands, unless they are the defaults."""
         levels = self._addresses.levels
         is_recorded = (
             levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
@@ -151,7 +159,10 @@ class RemoteEnvironment:
         self._recorded_levels = levels
 
     def store_secret_fields(self) -> None:
-        """Store the secret fields that Nailgun reported, before any of their values. Raises ``ConfigDBError``."""
+        """Store the names of the fields that Nailgun reports as secret.
+
+        Call this before uploading their values. Raises ``ConfigDBError``.
+        """
         fields = self._unstored_secret_fields - read_secret_fields(self._root_bookkeeping)
         if fields and self._bookkeeping_id is not None:
             root = DocumentAddress(
@@ -185,7 +196,7 @@ class RemoteEnvironment:
         self._owners.check(self._environment_id, data_source, self._tenant)
 
     def register_with_owners(self) -> None:
-        """Register the environment's home tenant and the data sources in its component, if the environment exists."""
+        """Add the environment's home tenant and its data sources to the tenant registry, if the environment exists."""
         if self._environment is None:
             return
         component_name = self._format_home_component_name()
@@ -201,12 +212,12 @@ class RemoteEnvironment:
 
     @property
     def bookkeeping_id(self) -> int | None:
-        """The ID of the bookkeeping data source, or None if the environment does not have one yet."""
+        """The ID of the data source that holds configdb-sync's metadata, or None if it does not exist yet."""
         return self._bookkeeping_id
 
     @property
     def root_bookkeeping(self) -> Document:
-        """The environment's bookkeeping as ``load`` read it."""
+        """configdb-sync's metadata for the whole environment, as read by ``load``."""
         return self._root_bookkeeping
 
     @property
@@ -242,10 +253,10 @@ class RemoteEnvironment:
         return self._environment is not None and len(levels) <= len(self._environment.levels)
 
     def may_have_documents(self, levels: LevelPath) -> bool:
-        """Return whether documents may exist at these levels.
+        """Return whether documents may exist at the given level path.
 
-        An environment that this run created is assumed to be empty. If another client writes to it meanwhile, the
-        verification of the effective data detects that (U20).
+        An environment that this sync has just created is assumed to be empty. Concurrent writes by other clients are
+        detected later, when the effective data is verified (U20).
         """
         return self.has_levels(levels) and not self._is_newly_created
 
@@ -266,7 +277,7 @@ class RemoteEnvironment:
         return None if definition is None else definition.id
 
     def reserve_levels(self, nodes: Iterable[Node]) -> None:
-        """Reserve the stored levels of nodes, whether or not this run processes them; see ``claim_level``."""
+        """Reserve the levels of stored nodes, so that no other node can take them with ``claim_level``."""
         self._level_owners |= {get_innermost_value(node.levels): node.id for node in nodes}
 
     def claim_level(self, levels: LevelPath, node_id: str) -> None:
@@ -281,18 +292,18 @@ class RemoteEnvironment:
         if owner_id != node_id:
             raise NodeError(
                 f"hierarchy level {name!r} is {value!r} for both this node and node {owner_id}; they would share data",
-                hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'; if the other node"
-                " was removed or renamed, sync all nodes, or set `nailgun`",
+                hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'. If the other"
+                " node was removed or renamed, either sync all nodes or set `nailgun`",
             )
 
     def require_data_sources(self, data_sources: Iterable[str]) -> None:
-        """Note that the run needs these data sources. Those that do not exist become part of ``planned_change``."""
+        """Declare the data sources that the sync needs. Missing data sources are added to ``planned_change``."""
         with self._lock:
             self._missing_sources.update(name for name in data_sources if name not in self._definitions)
 
     @property
     def planned_change(self) -> EnvironmentChange:
-        """What must be created in ConfigDB. An environment is created only if it needs a data source."""
+        """The objects to create in ConfigDB. A missing environment is created only if a data source is needed."""
         creates_environment = self._was_missing and bool(self._missing_sources)
         return EnvironmentChange(
             creates_environment, self._format_home_component_name(), tuple(sorted(self._missing_sources))
@@ -340,7 +351,7 @@ class RemoteEnvironment:
     def check_created(self, data_source: str) -> None:
         """Raise the ``ConfigDBError`` that prevented the creation of a data source, if any."""
         if data_source in self._creation_errors:
-            # Each node raises its own copy. A shared one would collect the frames of all nodes.
+            # Raise a copy for each node. A shared exception would accumulate the traceback frames of all nodes.
             raise self._creation_errors[data_source].detach()
 
     def _get_environment(self) -> StoredEnvironment:
@@ -351,7 +362,7 @@ class RemoteEnvironment:
         return format_component_name(self._tenant, self._environment_id)
 
     def _create_environment(self, data_sources: Collection[str]) -> None:
-        """Create the environment with a component for these data sources and another for the bookkeeping."""
+        """Create the environment, with one component for ``data_sources`` and one for configdb-sync's metadata."""
         component = self._client.create_component(self._format_home_component_name(), list(data_sources))
         bookkeeping_component = self._client.create_component(
             format_bookkeeping_component_name(self._environment_id), [BOOKKEEPING_DATA_SOURCE]
@@ -363,12 +374,12 @@ class RemoteEnvironment:
         if self._bookkeeping_id is not None:
             document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
             self._client.put_values(
-                self._environment_id, (), self._bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.stamp(document)
+                self._environment_id, (), self._bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.add_version(document)
             )
             self._recorded_levels = self._addresses.levels
 
     def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
-        """Add data sources to the home component. Failures are saved for ``check_created``."""
+        """Add data sources to the home tenant's component. Errors are saved, and raised later by ``check_created``."""
         if not self._client.get_capabilities().supports_updates:
             self._add_extra_components(environment, data_sources)
             return
@@ -389,7 +400,10 @@ class RemoteEnvironment:
         self._load_definitions(self._get_environment())
 
     def _add_extra_components(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
-        """Add data sources on a server that cannot change components; see ``has_extra_component``."""
+        """Create a separate component for each new data source, for servers that cannot modify components.
+
+        See ``has_extra_component``.
+        """
         for name in data_sources:
             if name not in self._definitions:
                 self._client.create_component(format_extra_component_name(name, self._environment_id), [name])
@@ -407,7 +421,7 @@ class RemoteEnvironment:
             self._bookkeeping_unsupported = True
 
     def omit_shared_bookkeeping_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
-        """Return a level's ETags without the environment-wide bookkeeping, which changes whenever any node is added."""
+        """Return a level's ETags, ignoring the environment-wide metadata, which changes whenever a node is added."""
         if self._bookkeeping_id is None or self._bookkeeping_id not in etags:
             return etags
         bookkeeping_etags = etags[self._bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
@@ -417,7 +431,10 @@ class RemoteEnvironment:
         }
 
     def get_outer_etags(self, levels: LevelPath) -> list[Mapping[int, Etags]] | None:
-        """Return the filtered ETags of each level above the node's, root first, or None if the server has none."""
+        """Return the ETags of each level above the node, starting at the root and ignoring environment-wide metadata.
+
+        Return None if the server does not support ETags.
+        """
         outer_etags: list[Mapping[int, Etags]] = []
         for depth in range(len(levels)):
             with self._lock:
@@ -430,7 +447,7 @@ class RemoteEnvironment:
         return outer_etags
 
     def get_outer_levels(self, definition_id: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:
-        """Return a data source's documents at the levels above the node's, root first. They are cached for the run."""
+        """Return a data source's documents at each level above the node, starting at the root. Results are cached."""
         read = partial(self._read_outer_document, definition_id)
         return tuple((read(levels[:depth], VALUES), read(levels[:depth], OVERRIDES)) for depth in range(len(levels)))
 

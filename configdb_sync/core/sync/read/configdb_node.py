@@ -19,10 +19,10 @@ from configdb_sync.errors import StaleResponseError
 
 
 class RemoteNode:
-    """The documents at one node's level. A data source that does not exist reads as empty. Not thread-safe.
+    """Access to one node's documents in ConfigDB. Not thread-safe.
 
     If the server supports ETags, one request provides the digests of all documents. Otherwise each document is fetched.
-    Methods raise ``ConfigDBError``.
+    A data source that does not exist is treated as empty. Any method may raise ``ConfigDBError``.
     """
 
     def __init__(
@@ -40,16 +40,17 @@ class RemoteNode:
     def compute_fingerprint_state(
         self, files_digest: str, changed_etags: Mapping[int, Etags] | None = None
     ) -> str | None:
-        """Return the state digest for the node's fingerprint, or None if the server provides no ETags.
+        """Return the digest that later syncs use to detect changes, or None if reliable ETags are not available.
 
-        It covers the ETags that were read at the start, and the ``changed_etags`` of what the run has written since, by
-        definition ID. Reading all of them again would hide what another client has written in the meantime.
+        The digest combines the ETags read at the start of the sync with ``changed_etags``, which contains the ETags of
+        the documents written since, by definition ID. The ETags are deliberately not fetched again, because a
+        concurrent write by another client would then appear to be synced already.
         """
         if self._etags is None and not changed_etags:
             return None
         node_etags = {**(self._etags or {}), **(changed_etags or {})}
         outer_etags = self._remote.get_outer_etags(self.levels)
-        # A plan that rests on a stale document must not make later runs skip the node.
+        # If the plan was based on a stale document, later syncs must not skip the node.
         if outer_etags is None or self._find_stale_source("overrides") is not None:
             return None
         return compute_state_digest(
@@ -66,7 +67,7 @@ class RemoteNode:
         definition_id = self._remote.get_definition_id(data_source)
         if definition_id is None or not self._may_have_documents or self._etags is not None:
             return
-        # Until it is rendered, an override above the node's level does not show in the effective data.
+        # An override at a higher level does not appear in the effective data until it is rendered for the node.
         if self._remote.has_outer_overrides(definition_id, self.levels):
             return
         effective = self._client.get_effective(self._environment_id, self.levels, definition_id)
@@ -82,7 +83,7 @@ class RemoteNode:
         return self._inferred_etags.get(data_source) if self._etags is None else self._etags.get(definition_id)
 
     def get_values(self, data_source: str) -> dict[str, Json]:
-        """Return the values that the node uploaded last."""
+        """Return the most recently uploaded values of a data source."""
         return self._get_document(data_source, "values")
 
     def get_overrides(self, data_source: str) -> dict[str, Json]:
@@ -108,12 +109,12 @@ class RemoteNode:
 
     @property
     def has_etags(self) -> bool:
-        """Whether the server lists ETags, so that reading an empty document costs no request."""
+        """Whether the server provides ETags, which identify empty documents without additional requests."""
         return self._etags is not None
 
     @cached_property
     def ledger(self) -> Ledger:
-        """The record of the node's rendered overrides."""
+        """The node's ledger, which lists the override blocks rendered from rules and the keys last synced."""
         definition_id = self._remote.bookkeeping_id
         etags = self._etags.get(definition_id) if self._etags and definition_id is not None else None
         if not self._may_have_documents or (etags and etags.overrides == EMPTY_DIGEST):
@@ -122,43 +123,46 @@ class RemoteNode:
 
     @property
     def hierarchy(self) -> Json:
-        """The node's hierarchy as an earlier run stored it, or None."""
+        """The node's Hiera hierarchy as stored by an earlier sync, or None."""
         return self._bookkeeping.get(HIERARCHY_KEY)
 
     @cached_property
     def _bookkeeping(self) -> dict[str, Json]:
-        """The node's bookkeeping document as it was stored before this run."""
+        """configdb-sync's metadata document for the node, as stored before this sync."""
         definition_id = self._remote.bookkeeping_id
         if definition_id is None or not self._may_have_documents or self._get_bookkeeping_digest() == EMPTY_DIGEST:
             return {}
         return formats.NODE_BOOKKEEPING.read(self._client.get_values(self._environment_id, self.levels, definition_id))
 
     def _get_bookkeeping_digest(self) -> str | None:
-        """Return the digest of the node's bookkeeping document, or None if the server has not listed it."""
+        """Return the digest of the node's metadata document, or None if the server did not provide its ETag."""
         definition_id = self._remote.bookkeeping_id
         etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
         return None if etags is None else etags.values
 
     def store_hierarchy(self, hierarchy: Json) -> None:
-        """Store the node's hierarchy for lookups, unless it is unchanged. None keeps the stored one.
+        """Store the node's Hiera hierarchy for use in lookups, if it has changed. Pass None to keep the stored value.
 
-        Releases before 0.1.2 kept digests of the records in the same document. They are dropped here, because those
-        releases would trust them after a downgrade.
+        Releases before 0.1.2 also stored digests of the sync records in this document. The digests are removed here,
+        because an older release would rely on them after a downgrade even though they are out of date.
         """
         definition_id = self._remote.bookkeeping_id
         if definition_id is None or not self._remote.has_levels(self.levels):
             return
         hierarchy = self.hierarchy if hierarchy is None else hierarchy
         content = {} if hierarchy is None else {HIERARCHY_KEY: hierarchy}
-        document = formats.NODE_BOOKKEEPING.stamp(content)
+        document = formats.NODE_BOOKKEEPING.add_version(content)
         if self._get_bookkeeping_digest() != hash_document(document) and not is_json_equal(content, self._bookkeeping):
             self._client.put_values(self._environment_id, self.levels, definition_id, document)
 
     def confirm(self) -> None:
-        """Check the fetched values against their digests. Call this before any change.
+        """Verify that the fetched values match their ETags. Call this before making any changes.
 
-        They may decide what counts as the node's own values, so a stale copy would upload an override or drop a value
-        (R8, U18). Raises ``StaleResponseError``.
+        The fetched values can be used to determine the node's base values. A stale response could therefore cause an
+        override to be uploaded as a base value, or a value to be lost (R8, U18).
+
+        Raises:
+            StaleResponseError: A document does not match its ETag.
         """
         if not self._remote.may_have_documents(self.levels):
             return
@@ -166,7 +170,7 @@ class RemoteNode:
             raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
 
     def _find_stale_source(self, kind: Literal["values", "overrides"]) -> str | None:
-        """Return a data source whose fetched document of this kind does not match the digest that was listed for it."""
+        """Return the first data source whose fetched values or overrides do not match their ETag, or None."""
         for (data_source, cached_kind), document in self._cache.items():
             etags = self._get_etags(data_source) if cached_kind == kind else None
             if etags is not None and getattr(etags, kind) != self._client.hash_document(document):

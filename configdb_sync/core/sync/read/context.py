@@ -1,4 +1,4 @@
-"""What a run is given, and what it loads once for all nodes."""
+"""The inputs of a sync, and the state that it shares between all nodes."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.fuel.nailgun.node_list import Roster
+from configdb_sync.fuel.nailgun.node_list import NailgunNodeList
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.records import RecordStore
 
 
 class DocumentSource(Protocol):
-    """Turns what is read from a node into documents, and declares what a run may do with them."""
+    """Converts the data read for a node into documents, and declares whether they can be written back."""
 
     @property
     def supports_writes(self) -> bool:
@@ -39,19 +39,19 @@ class DocumentSource(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class RunInputs:
-    """The part of a ``Run`` that the steps of each node work with.
+    """The attributes of a ``Run`` that the per-node steps need.
 
     Attributes:
-        roster: Nailgun's list of nodes, or None if Nailgun is not configured.
-        load_nailgun_data: Returns the data that Nailgun would deploy to a node: nothing without Nailgun, and None if
-            the request fails.
+        node_list: Nailgun's node list, or None if Nailgun is not configured.
+        load_nailgun_data: Returns the data that Nailgun would deploy to a node. The result is empty if Nailgun is not
+            configured, and None if the request fails.
     """
 
     client: ConfigDBClient
     nodes: Nodes
     source: DocumentSource
     options: RunOptions
-    roster: Roster | None = None
+    node_list: NailgunNodeList | None = None
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
 
 
@@ -76,7 +76,7 @@ class RunContext:
     diff_memo: DiffMemo = field(default_factory=DiffMemo, repr=False)
 
     def get_tracked_keys(self, node_id: str) -> Mapping[KeyPath, str]:
-        """Return the digests of the keys that are tracked on a node."""
+        """Return the digests of the overridden keys whose deployment state is tracked for a node."""
         return (self.tracked_keys or {}).get(node_id, {})
 
     def open_remote_node(self, levels: LevelPath) -> RemoteNode:

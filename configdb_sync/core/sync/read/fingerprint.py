@@ -1,8 +1,8 @@
-"""Recognize unchanged nodes by digests alone, without parsing files or fetching documents.
+"""Detect unchanged nodes from digests alone, without parsing files or fetching documents.
 
-A node's state is one digest of all inputs to its decisions: its files and their records, the ETags at its level and
-above, the settings and the package version. While the state equals the one in which a run left the node in sync, there
-is nothing to do. See ``docs/design/sync.md``.
+When a node is in sync, a *fingerprint* is stored for it. The fingerprint contains a digest of the sync's inputs: the
+node's files and sync records, the ETags at its level and above, the settings, and the package version. Later syncs skip
+the node as long as this digest is unchanged. See ``docs/design/sync.md``.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ _CHANGE_WARNINGS = frozenset(
         WarningKind.LITERAL_KEY,
     }
 )
-"""The warnings that only the run that makes a change gives."""
+"""The warnings that are shown only once, by the sync that makes the change."""
 
 
 @dataclass(frozen=True)
 class NodeFingerprint:
-    """The state of a node that is in sync, and the data needed to plan it without examining it again.
+    """A summary of a node that is in sync, which lets later syncs skip the node while it is unchanged.
 
-    ``keys_digest`` identifies the node's overridden keys; see ``hash_key_digests``.
+    ``keys_digest`` identifies the node's overridden keys (see ``hash_key_digests``).
     """
 
     state: str
@@ -58,7 +58,7 @@ class NodeFingerprint:
 
 
 def select_lasting_warnings(warnings: Sequence[OverrideWarning]) -> tuple[OverrideWarning, ...]:
-    """Return those of a run's warnings that later runs repeat while the node stays as it is."""
+    """Return the warnings that later syncs should repeat as long as the node is unchanged."""
     return tuple(warning for warning in warnings if warning.kind not in _CHANGE_WARNINGS)
 
 
@@ -102,7 +102,10 @@ def compute_files_digest(
 
 
 def compute_state_digest(files_digest: str, etags_by_depth: Sequence[Mapping[int, Etags]]) -> str:
-    """Return a node's state digest. ``etags_by_depth`` are those of each level from the root down to the node's."""
+    """Combine the digest of a node's files with its ConfigDB ETags into a single digest.
+
+    ``etags_by_depth`` contains the ETags of each level, from the root down to the node.
+    """
     level_digests = [
         {
             str(definition_id): [digests.values, digests.overrides, digests.effective]

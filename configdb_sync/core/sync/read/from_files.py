@@ -1,4 +1,4 @@
-"""The default source of documents: the nodes' own Hiera files."""
+"""The default document source, which parses the nodes' Hiera files."""
 
 from __future__ import annotations
 

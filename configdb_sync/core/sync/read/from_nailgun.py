@@ -1,8 +1,10 @@
-"""Upload Nailgun's deployment data instead of the nodes' files (U21). Nothing is written to the nodes.
+"""Upload Nailgun's deployment data instead of the nodes' files (U21).
 
-Such an upload does not change the records that are used as a merge base (U18); see ``docs/design/sync.md``. Nailgun
-returns one mapping per node, in which Newton's two files are already merged. If the files have been synced before, each
-key stays in the data source that it was in. Otherwise the keys that are equal on all nodes go to ``cluster``.
+Such an upload writes nothing to the nodes, and does not change the sync records (U18). See ``docs/design/sync.md``.
+
+Fuel 10 (Newton) uses two base files, ``node.yaml`` and ``cluster.yaml``, but Nailgun returns one merged mapping per
+node, which must be split again. If the files have been synced before, each key remains in its previous data source.
+Otherwise, keys that are equal on all nodes are assigned to ``cluster``, and the remaining keys to ``node``.
 """
 
 from __future__ import annotations
@@ -43,7 +45,8 @@ class NailgunSource:
         if detect_release_layout(data) is not Layout.FUEL10:
             return snapshot
         remote = context.open_remote_node(context.run.options.addresses.resolve_facts(facts.scope))
-        # Only a sync of the files stores records. An earlier upload from Nailgun has merely guessed the split.
+        # Reuse the previous split only if it came from the real files, in which case sync records exist. An earlier
+        # upload from Nailgun only guessed the split.
         synced_sources = context.records.load_newer(snapshot.node_id)
         previous_values = (remote.get_values(name) if name in synced_sources else {} for name in _FUEL10_DATA_SOURCES)
         documents = split_node_data(data, self._common_keys, *previous_values)
@@ -57,7 +60,7 @@ class NailgunSource:
 
 
 PER_NODE_FACTS = frozenset({"uid", "fqdn"})
-"""Keys that belong to the node even if the environment has only one node."""
+"""Keys that are always assigned to the ``node`` data source, even in an environment with a single node."""
 
 _RELEASE_PATTERN = re.compile(r"(?:.*-)?(?P<major>[0-9]{1,3})\.[0-9.]+")
 _FUEL10_MAJOR_VERSION = 10
@@ -78,7 +81,7 @@ def detect_release_layout(data: Document) -> Layout:
 
 
 def find_common_keys(node_documents: Iterable[Document]) -> frozenset[str]:
-    """Return the top-level keys that all nodes have with equal values."""
+    """Return the top-level keys that have the same value on all nodes."""
     documents = list(node_documents)
     if not documents:
         return frozenset()
@@ -112,8 +115,9 @@ def split_node_data(
 
 
 def _split_value(value: Json, node_value: Json, cluster_value: Json) -> tuple[Json, Json]:
-    """Split the value of a key that both files had into the parts for ``node`` and ``cluster``."""
+    """Split a merged value into its ``node`` and ``cluster`` parts, for a key that was present in both files."""
     if all(isinstance(item, Mapping) for item in (value, node_value, cluster_value)):
         return split_node_data(value, (), node_value, cluster_value)
-    # If both files had the same value, update both. Otherwise Nailgun shows only the node's, so keep the cluster's.
+    # If both files had the same value, update both. Otherwise the node value hides the cluster value in Nailgun's data,
+    # so keep the previous cluster value.
     return value, value if is_json_equal(node_value, cluster_value) else cluster_value

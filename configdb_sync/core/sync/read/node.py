@@ -1,4 +1,4 @@
-"""Open a node: check who it is, and find its data sources, its records and its level in ConfigDB."""
+"""Prepare a node for syncing: verify its identity, and find its data sources, sync records and ConfigDB level."""
 
 from __future__ import annotations
 
@@ -32,26 +32,27 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class NodeRecords:
-    """The records of one node's files, by data source.
+    """The sync records of one node's files, by data source.
 
     Attributes:
-        local: Those of this environment and source.
-        newer: Those that were stored since, in another environment or from another source.
+        local: The records for the current environment and source location.
+        newer: More recent records for the same node ID, from another environment or source location.
     """
 
     local: Mapping[str, Record]
     newer: Mapping[str, NewerRecord]
 
     def is_superseded(self, data_source: str) -> bool:
-        """Return whether a file may have been written since its local record.
+        """Return whether another sync may have written the file after the local sync record was saved.
 
-        Two directories with different environments may use the same node IDs, so their records are unrelated.
+        A record is ignored if both its environment and its source location differ, because unrelated directories may
+        use the same node IDs.
         """
         newer = self.newer.get(data_source)
         return newer is not None and not (newer.is_other_environment and newer.is_other_source)
 
-    def has_own_overrides(self, data_source: str) -> bool:
-        """Return whether a file was last left with overrides of this environment."""
+    def has_overrides_from_environment(self, data_source: str) -> bool:
+        """Return whether the most recent sync of a file left overrides from this environment in it."""
         if self.is_superseded(data_source):
             newer = self.newer[data_source]
             return not newer.is_other_environment and bool(newer.record.overridden)
@@ -60,15 +61,16 @@ class NodeRecords:
 
 @dataclass(frozen=True, repr=False)
 class OpenNode:
-    """One node, as all steps of a run see it.
+    """The data about one node that all steps of a sync share.
 
     Attributes:
-        base_documents: The files with the node's facts, by path.
-        facts: The facts in those files, with any overrides.
-        hierarchy: The node's hierarchy as JSON, or None if it is unknown.
-        layout_notes: The plan's notes about the node's data sources and hierarchy, which no run changes.
-        plan: Collects what the steps find.
-        broken_files: The files that a restore replaces, by path. ``snapshot`` has their stored versions instead.
+        base_documents: The files that contain the node's facts, such as ``astute.yaml``, by path.
+        facts: The facts in the base documents, including any overrides.
+        hierarchy: The node's Hiera hierarchy as JSON, or None if it is unknown.
+        layout_notes: Notes about the node's data sources and hierarchy. They remain valid after the sync.
+        plan: Collects the results of the steps.
+        broken_files: The broken files that a restore will replace, by path. ``snapshot`` contains their last synced
+            versions.
     """
 
     context: RunContext
@@ -101,7 +103,7 @@ class OpenNode:
 
     @property
     def is_new(self) -> bool:
-        """Whether nothing of the node has been uploaded yet."""
+        """Whether the node's data has never been uploaded."""
         return not self.records.local and not self.remote.has_values
 
     def map_sources_to_paths(self) -> dict[str, str]:
@@ -120,9 +122,9 @@ class OpenNode:
         return self.base_documents.get(path) or _parse_file(self.context, self.snapshot, path)
 
     def run_for_each_source(self, paths: Mapping[str, str], step: Callable[[str], T | None]) -> dict[str, T]:
-        """Call ``step`` with each data source in ``paths``, and return the results other than None.
+        """Call ``step`` for each data source in ``paths``, and return the results that are not None.
 
-        A document that fails becomes a problem in the plan, and the others go on.
+        If a data source fails, the error is added to the plan, and processing continues with the next data source.
         """
         results = {}
         for data_source, path in paths.items():
@@ -147,9 +149,10 @@ class OpenNode:
 
 
 def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePlan:
-    """Identify a node from its files. If it is unchanged since it was last in sync, return its empty plan instead.
+    """Identify a node from its files, and load the data needed to sync it.
 
-    Raises ``ConfigDBSyncError`` if the node fails as a whole.
+    If nothing has changed since the node was last in sync, return a ``NodePlan`` without changes instead. Raises
+    ``ConfigDBSyncError`` if the node cannot be synced at all.
     """
     node_id, identifier = snapshot.node_id, NodeIdentifier(context.run)
     snapshot = context.run.source.prepare_snapshot(snapshot, context)
@@ -162,7 +165,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
         if are_owners_active and remote.compute_fingerprint_state(files_digest) == fingerprint.state:
             return _plan_unchanged_node(context, node_id, fingerprint)
 
-    # An unreadable file still exists. Taking it for a missing one would empty its values in ConfigDB.
+    # Include unreadable files. Treating them as missing would delete their values from ConfigDB.
     paths = {*snapshot.files, *(path for path in snapshot.errors if not path.endswith("/"))}
     layout = detect_layout(paths)
     files_on_node = snapshot.files
@@ -181,7 +184,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
 
     plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
     for path in node_map.undeclared:
-        log_step(node_id, path, "left alone, because it belongs to no data source")
+        log_step(node_id, path, "ignored, because it belongs to no data source")
     node_hierarchy = read_hierarchy(snapshot, remote, plan)
     context.remote.require_data_sources(tuple(node_map.sources))
     return OpenNode(
@@ -201,20 +204,25 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
 
 
 def digest_node_files(context: RunContext, snapshot: NodeSnapshot) -> str | None:
-    """Return the files' part of the node's fingerprint, or None if this run can neither use nor store one."""
-    options, roster = context.run.options, context.run.roster
-    # The stage `pre` leaves out the missing files. Accepting a side or restoring may change a node that is in sync.
+    """Return the digest of a node's files for its fingerprint, or None if this sync cannot use fingerprints."""
+    options, node_list = context.run.options, context.run.node_list
+    # Fingerprints are not valid in the `pre` stage, which skips missing files. They are also not valid for a restore or
+    # with an --accept option, which may change a node that is in sync.
     is_ordinary_run = options.stage is not Stage.PRE and options.ambiguity_winner is Accept.NEITHER
     if not context.run.source.supports_writes or not is_ordinary_run:
         return None
-    nailgun_entry = "" if roster is None else roster.describe_node(snapshot.node_id)
+    nailgun_entry = "" if node_list is None else node_list.describe_node(snapshot.node_id)
     records_digest = context.records.compute_digest(snapshot.node_id)
     return compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry, records_digest)
 
 
 def _find_fingerprint(context: RunContext, node_id: str) -> NodeFingerprint | None:
-    """Return a node's stored fingerprint, unless its rules or tracked keys have changed, or a stage must examine it."""
-    # Even for unchanged files, `main` records that `globals` was regenerated and that the tasks read the overrides.
+    """Return a node's stored fingerprint, or None if it cannot be used to skip the node.
+
+    It cannot be used in the ``main`` stage, or if the node's rules or tracked keys have changed.
+    """
+    # Even if the files are unchanged, the `main` stage must record that globals.yaml was regenerated and that the
+    # deployment's tasks will read the overrides.
     if context.run.options.stage is Stage.MAIN or node_id not in context.fingerprints:
         return None
     fingerprint = decode_fingerprint(context.fingerprints[node_id])
@@ -228,8 +236,8 @@ def _find_fingerprint(context: RunContext, node_id: str) -> NodeFingerprint | No
 
 def _plan_unchanged_node(context: RunContext, node_id: str, fingerprint: NodeFingerprint) -> NodePlan:
     """Return the plan of a node that matches its fingerprint, without parsing its files."""
-    if context.run.roster is not None:
-        context.run.roster.check_node_identity(node_id, fingerprint.node.fqdn)
+    if context.run.node_list is not None:
+        context.run.node_list.check_node_identity(node_id, fingerprint.node.fqdn)
     context.remote.claim_level(fingerprint.node.levels, node_id)
     context.remote.require_data_sources(fingerprint.required_sources)
     log_step(node_id, "skipped", "its files, rules and data in ConfigDB are unchanged since it was last in sync")

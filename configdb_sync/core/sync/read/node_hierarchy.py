@@ -1,4 +1,4 @@
-"""What a sync records about a node's hierarchy, so that lookups know what ConfigDB lacks (U24, U33)."""
+"""Record a node's Hiera hierarchy, so that lookups can warn about files missing from ConfigDB (U24, U33)."""
 
 from __future__ import annotations
 
@@ -19,14 +19,17 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 
 
 def read_hierarchy(snapshot: NodeSnapshot, remote: RemoteNode, plan: PlanBuilder) -> Hierarchy | None:
-    """Return the node's hierarchy, or None if there is nothing to record. An invalid file is noted in the plan."""
+    """Return the node's Hiera hierarchy, or None if there is nothing to store.
+
+    If ``hiera.yaml`` is invalid, a note is added to the plan and the previously stored hierarchy is used.
+    """
     if snapshot.hiera_yaml is None:
         return hierarchy.from_json(remote.hierarchy) if snapshot.option_types else None
     try:
         return hierarchy.parse(snapshot.hiera_yaml)
     except DocumentError as error:
         plan.notes.append(f"lookups ignore the node's hiera.yaml: {error.message}")
-        # The last known order stays, so that the overrides do not move between files.
+        # Keep the last known lookup order, so that overrides do not move between files.
         return hierarchy.from_json(remote.hierarchy).with_rejection(error)
 
 
@@ -37,7 +40,7 @@ def record_hierarchy(
     plan: PlanBuilder,
     parse: Callable[[NodeFile], HieraDocument],
 ) -> Json:
-    """Return the hierarchy as JSON, with the files in it that the plan so far ignores or cannot read."""
+    """Return the hierarchy as JSON, including a list of its files that the sync has ignored or failed to read."""
     if node_hierarchy is None:
         return None
     levels = node_hierarchy.resolve(build_variables(facts))

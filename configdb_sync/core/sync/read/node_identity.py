@@ -1,7 +1,7 @@
-"""Identify a node by its base files (U4), and determine its levels and data sources (U7).
+"""Identify a node from its base files (U4), and determine its levels and data sources (U7).
 
-A run must not write anything that changes a node's identity (U18). The next run would reject the node, and so could
-never remove the override.
+A sync must never write an override that changes a node's identity, such as its ``uid`` (U18). Later syncs would reject
+the node, so the override could never be removed.
 """
 
 from __future__ import annotations
@@ -25,17 +25,22 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
 @dataclass(frozen=True)
 class NodeIdentifier:
-    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster."""
+    """Validates and interprets node facts, using the sync options and, if available, Nailgun's node list."""
 
     run: RunInputs
 
     def check(self, snapshot: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
-        """Raise ``NodeError`` or ``EnvironmentMismatchError`` if the facts contradict where the node was found."""
+        """Verify that the files belong to the node that they were read from.
+
+        Raises:
+            NodeError: The ID or name in the files does not match the node.
+            EnvironmentMismatchError: The files belong to another environment.
+        """
         base_files = " and ".join(layout.base_files)
         if facts.uid != snapshot.node_id:
             raise NodeError(
                 f"the node's files have uid {facts.uid}, but they were read from node {snapshot.node_id}",
-                hint="restore the node's own files; nothing was changed",
+                hint="restore the files that belong to this node; nothing was changed",
                 file=base_files,
             )
         if facts.environment != self.run.options.environment:
@@ -45,48 +50,51 @@ class NodeIdentifier:
                 hint=f"sync the node with `configdb-sync sync --env {facts.environment}`",
                 file=base_files,
             )
-        if self.run.roster is not None:
-            self.run.roster.check_node_identity(facts.uid, facts.fqdn)
+        if self.run.node_list is not None:
+            self.run.node_list.check_node_identity(facts.uid, facts.fqdn)
             if facts.fqdn is not None and facts.hostname != facts.fqdn.partition(".")[0]:
                 raise NodeError(
                     f"the node's files have the hostname {facts.hostname}, but Nailgun knows it as {facts.fqdn}",
-                    hint="remove the key `hostname`, which Fuel does not write; nothing was changed",
+                    hint="remove the `hostname` key, which Fuel does not write; nothing was changed",
                     file=base_files,
                 )
 
     def build_node(
         self, facts: NodeFacts, levels: LevelPath, rules: Iterable[Rule]
     ) -> tuple[Node, list[OverrideWarning]]:
-        """Return the node that rules are matched against, and a warning if its files have other roles than Nailgun.
+        """Return the ``Node`` that rules are matched against, and a list of warnings.
 
-        Anyone who controls a node can edit its files, so its name and roles come from Nailgun if that is available.
+        Anyone who controls a node can edit its files, so the name and roles are taken from Nailgun when it is
+        available. A warning is returned if the roles in the files are different.
         """
         node = Node.from_facts(facts, levels)
-        if self.run.roster is None:
+        if self.run.node_list is None:
             return node, []
         denied_roles = self._find_false_primary_roles(node, rules)
-        roles, unassigned, omitted = self.run.roster.check_roles(node.id, node.roles, denied_roles)
-        node = replace(node, name=self.run.roster.by_id[node.id].name, roles=roles)
+        roles, unassigned, omitted = self.run.node_list.check_roles(node.id, node.roles, denied_roles)
+        node = replace(node, name=self.run.node_list.by_id[node.id].name, roles=roles)
         differences = [
             f"{verb} {format_names(names)}" for verb, names in (("add", unassigned), ("omit", omitted)) if names
         ]
         message = (
-            f"the roles in the node's files differ from Nailgun's: they {' and '.join(differences)}; overrides follow"
-            " Nailgun's roles; find out who changed the files, and redeploy the node"
+            f"the roles in the node's files differ from Nailgun's: the files {' and '.join(differences)}. Overrides"
+            " are applied according to Nailgun's roles. Find out who changed the files, and redeploy the node"
         )
         return node, [OverrideWarning(WarningKind.ROLE_MISMATCH, ("roles",), message)] if differences else []
 
     def _find_false_primary_roles(self, node: Node, rules: Iterable[Rule]) -> list[str]:
-        """Return the primary roles that a node's files claim, and that Nailgun would not deploy to it.
+        """Return the ``primary-*`` roles that appear in a node's files but not in Nailgun's deployment data.
 
-        That request is slow, so only the roles that a rule names are checked. Raises ``NodeError`` if it fails.
+        Fetching the deployment data is slow, so only roles targeted by a rule are checked. Raises ``NodeError`` if the
+        request fails.
         """
         named_roles = {rule.scope.name for rule in rules if rule.scope.kind == "role"}
         roles = [role for role in node.roles if role.startswith("primary-") and role in named_roles]
         documents = self.run.load_nailgun_data(node.id) if roles else ()
         if documents is None:
             raise NodeError(
-                f"Nailgun failed to confirm that the node is {format_names(roles)}, for which there are overrides",
+                f"overrides exist for the role {format_names(roles)}, but Nailgun failed to confirm that the node has"
+                " this role",
                 hint="check that Nailgun is running, and try again; nothing was changed",
             )
         return [role for role in roles for data in documents if role not in data.get("roles", roles)]
@@ -106,27 +114,27 @@ class NodeIdentifier:
 
 @dataclass(frozen=True)
 class IdentityGuard:
-    """Prevents a run from changing a node's identity.
+    """Prevents a sync from writing overrides that would change a node's identity.
 
-    ``base`` has the values of the node's base files, by path. ``identify`` computes the identity from such values.
+    ``base`` maps the path of each base file to its values. ``identify`` computes the identity from such a mapping.
     """
 
     layout: Layout
     base: Mapping[str, Document] = field(repr=False)
     identify: Callable[[Mapping[str, Document]], object]
 
-    def check(self, path: str, action: FileAction, own_values: Document, target: Document) -> None:
+    def check(self, path: str, action: FileAction, base_values: Document, target: Document) -> None:
         """Raise ``NodeFileError`` if writing ``target`` would change the node's identity or its apparent release."""
         if action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
-                "the file has overrides but was not created, because the node would then seem to run another Fuel"
-                " release",
+                "overrides exist for this missing file, but it was not created. With this file, the node would seem"
+                " to run another Fuel release",
                 hint="remove these overrides, and override a file that the node has instead",
             )
         if (
             action is not FileAction.NONE
             and path in self.base
-            and not self._is_identity_preserved(path, own_values, target)
+            and not self._is_identity_preserved(path, base_values, target)
         ):
             raise NodeFileError(
                 "the file was not written, because an override changes the node's identity (uid, deployment_id, fqdn,"
@@ -134,9 +142,9 @@ class IdentityGuard:
                 hint="remove the override",
             )
 
-    def _is_identity_preserved(self, path: str, own_values: Document, target: Document) -> bool:
+    def _is_identity_preserved(self, path: str, base_values: Document, target: Document) -> bool:
         try:
             new_identity = self.identify({**self.base, path: target})
-            return new_identity == self.identify({**self.base, path: own_values})
+            return new_identity == self.identify({**self.base, path: base_values})
         except ConfigDBSyncError:
             return False

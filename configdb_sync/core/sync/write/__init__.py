@@ -1,1 +1,4 @@
-"""The fourth step of a sync, and the only one that changes anything: upload values, and write files and records."""
+"""The fourth step of a sync: upload the values, write the files and save the sync records.
+
+This is the only step that makes changes.
+"""

@@ -1,6 +1,9 @@
-"""Apply one node's plan: upload values, store overrides, verify, and write the files and their records.
+"""Apply one node's plan: upload the values, store the overrides, verify the result, and write the files.
 
-A file is written only if ConfigDB's effective data matches the prediction in the plan (U10, U20).
+A file is written only if ConfigDB's effective data matches the prediction in the plan (U10, U20, R8).
+
+This step also saves the sync records (U36), the rendered rules (U32) and the Hiera hierarchy (U24), and collects the
+data for deployment tracking (U34) and for skipping unchanged nodes (U13).
 """
 
 from __future__ import annotations
@@ -54,11 +57,11 @@ _MAX_LISTED_KEYS = 3
 
 @dataclass(frozen=True)
 class NodeWork:
-    """One node's plan, and what it takes to apply it.
+    """One node's plan, and the data needed to apply it.
 
     Attributes:
-        node: None if the node has failed, or was skipped.
-        decisions: The decision on each data source that could be planned.
+        node: The node, or None if it failed or was skipped.
+        decisions: The decision for each data source that was planned successfully.
         rendering: The result of applying ``rule_set``, or None if the node has no overrides.
     """
 
@@ -80,9 +83,9 @@ class NodeWork:
 
 
 def apply_node(work: NodeWork) -> NodeReport:
-    """Apply as much of a node's work as possible, and report what failed.
+    """Apply as much of a node's plan as possible, and return a report that includes any failures.
 
-    Errors that stop the whole run are raised; see ``CircuitBreaker``.
+    Errors that must stop the whole sync are raised (see ``CircuitBreaker``).
     """
     if work.node is None:
         return NodeReport(work.plan, problems=work.plan.problems)
@@ -99,7 +102,7 @@ def apply_node(work: NodeWork) -> NodeReport:
 
 
 class _NodeApplier:
-    """Applies one node's work step by step. A document that fails is removed from ``active``."""
+    """Applies one node's plan step by step. Failed documents are removed from ``active``, so later steps skip them."""
 
     def __init__(self, node: OpenNode, work: NodeWork) -> None:
         self.node = node
@@ -116,7 +119,7 @@ class _NodeApplier:
         self.etags: Mapping[int, Etags] | None = None
         self.observation: NodeObservation | None = None
         self.pending_keys: frozenset[KeyPath] = frozenset()
-        # A record that is not the newest is saved even if it is unchanged, so that it becomes the newest.
+        # If another environment or source has a newer sync record, always save this one so that it becomes the newest.
         self._stored_records: dict[str, Record | None] = {
             name: None if name in node.records.newer else record for name, record in node.records.local.items()
         }
@@ -143,7 +146,7 @@ class _NodeApplier:
                     self.uploaded_sources.append(name)
 
     def store_overrides(self) -> None:
-        """Store the rendered overrides that changed (U32)."""
+        """Store the rendered overrides that have changed."""
         rendering, data_sources = self.work.rendering, list(self.active)
         if rendering is None or not data_sources:
             return
@@ -157,7 +160,7 @@ class _NodeApplier:
             self._fail_documents(error.with_context(phase="render"), list(filter(rendering.is_changed, data_sources)))
 
     def store_hierarchy(self) -> None:
-        """Store the node's hierarchy for lookups (U24)."""
+        """Store the node's Hiera hierarchy for use in lookups."""
         if self.active:
             try:
                 self.node.remote.store_hierarchy(self.node.complete_hierarchy())
@@ -165,7 +168,7 @@ class _NodeApplier:
                 self._fail_documents(error, [])
 
     def record_synced_digests(self) -> None:
-        """Store in the node's ledger the digests of the values that its files now have for overridden keys."""
+        """Record which override values are now in the files, by storing their digests in the node's ledger."""
         rendering = self.work.rendering
         if rendering is None:
             return
@@ -183,12 +186,12 @@ class _NodeApplier:
             self._fail_documents(error, [])
 
     def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
-        """Return what the tracker needs to know about the node's files (U34)."""
+        """Describe the overridden keys in the node's files, so that their deployment state can be tracked."""
         failed_sources, records = self.work.unread_sources, self.node.records.local
         unknown_keys = {key for source in failed_sources & records.keys() for key in records[source].overridden}
         unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source, ()))
         unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
-        # An override whose record is lost may be unknown to the tracker too, and a deployment can still take it back.
+        # Also track overrides whose sync record is lost. They may not be tracked yet, but a deployment can revert them.
         lost_keys = [key for decision in self.work.decisions.values() for key in decision.source.ambiguous_leaves]
         tracked_digests = self.context.get_tracked_keys(self.node.id)
         tracked_keys = {*tracked_digests, *lost_keys}
@@ -203,9 +206,9 @@ class _NodeApplier:
         return [key for decision in self.work.decisions.values() for key in decision.node_values.values_before_edits]
 
     def _record_stale_values(self) -> None:
-        """Store in the ledger the values that overrides hold back, or that tasks have copied to other files.
+        """Update the node's ledger with the Fuel values that overrides hide, and the overrides that tasks have copied.
 
-        Call this before the upload, which replaces the stored values that they were detected from.
+        Call this before the upload. Detecting these values requires the old data, which the upload replaces.
         """
         if self.work.rendering is not None:
             ledger = self.work.rendering.data.ledger
@@ -242,7 +245,7 @@ class _NodeApplier:
         return DocumentAddress(environment, levels, data_source, definition_id, innermost=True)
 
     def verify_effective_data(self) -> None:
-        """Check that the effective data of each changed document matches the prediction (U10, U20)."""
+        """Check that the effective data of each changed document matches the plan."""
         client, changed_sources = self.context.run.client, [name for name in self.active if name in self.changes]
         if not changed_sources:
             return
@@ -254,7 +257,8 @@ class _NodeApplier:
         for name in changed_sources:
             with self._catch_document_error(name, "verify"):
                 address, decision = self._get_address(name), self.active[name]
-                # The plan rests on the same ETags, so they cannot confirm that an override is gone (R8).
+                # Before removing an override from a file, fetch the actual data. The plan was based on the same ETags,
+                # so they cannot independently confirm the removal.
                 document_etags = (
                     None if etags is None or _may_undo_override(decision) else etags.get(address.definition)
                 )
@@ -265,7 +269,7 @@ class _NodeApplier:
                     raise
 
     def write_files(self) -> None:
-        """Store pending records, write the files, then store the records that confirm the writes."""
+        """Save pending sync records, write the files, and then confirm the records of the successful writes."""
         prepared_writes: dict[str, PreparedWrite] = {}
         for name, decision in list(self.active.items()):
             with self._catch_document_error(name, "write"):
@@ -285,7 +289,7 @@ class _NodeApplier:
         failpoints.hit("after-confirm")
 
     def _save_values_before_edits(self) -> None:
-        """Record the values that the upload of an edit replaces, in case the run is killed after it (U36)."""
+        """Save the original values of manually edited keys, so that they survive a crash right after the upload."""
         self._save_records(
             {
                 name: replace(record, values_before_edits=values)
@@ -308,7 +312,7 @@ class _NodeApplier:
         """Write ``content`` to the document's file on the node. None removes the file."""
         nodes = self.context.run.nodes
         if broken_file := self.node.broken_files.get(source.path):
-            # The name includes the content's digest, so a copy that exists is from an earlier attempt at this write.
+            # The backup's name includes the content digest, so an existing backup comes from an earlier attempt.
             with suppress(FileChangedError):
                 nodes.write(self.node.id, format_copy_path(broken_file), broken_file.content, None)
         if content is not None:
@@ -332,7 +336,7 @@ class _NodeApplier:
 
     @contextmanager
     def _catch_document_error(self, data_source: str, phase: str) -> Iterator[None]:
-        """Enclose one step of one document. If it fails, report the error and skip the document's remaining steps."""
+        """Catch errors in one step of one document, report them, and skip the document's remaining steps."""
         try:
             yield
         except ConfigDBSyncError as error:
@@ -362,7 +366,7 @@ class _NodeApplier:
         return any(decision.node_values.kept_values is not None for decision in self.work.decisions.values())
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
-        """Return the fingerprint of the node as this run leaves it, or None if the next run must examine it (U13)."""
+        """Return the fingerprint that lets the next sync skip this node, or None if the node must be examined again."""
         plan = self.work.plan
         files_digest = digest_node_files(self.context, replace(self.node.snapshot, files=self.files))
         if files_digest is None or plan.inventory_node is None or not self._is_in_sync():
@@ -370,7 +374,7 @@ class _NodeApplier:
         try:
             state = self.node.remote.compute_fingerprint_state(files_digest, self._collect_changed_etags())
         except ConfigDBError:
-            return None  # The node is in sync all the same. Without a fingerprint, the next run only takes longer.
+            return None  # The node is still in sync. A missing fingerprint only makes the next sync slower.
         if state is None:
             return None
         observed_keys = self.observation.keys if self.observation else ()
@@ -387,27 +391,28 @@ class _NodeApplier:
         )
 
     def _is_in_sync(self) -> bool:
-        """Return whether another run would change nothing."""
+        """Return whether the node is fully synced, so that another sync would have nothing to do."""
         plan, rendering = self.work.plan, self.work.rendering
         if plan.problems or self.problems or plan.unsafe_changes or self.pending_keys or self._has_kept_changes():
             return False
         if any(decision.node_values.unknown_leaves for decision in self.work.decisions.values()):
-            return False  # Nailgun may explain such a value later, although nothing changes on the node.
-        # A plugin's corrected copy stays in the ledger for one more run.
+            return False  # Nailgun may later reveal the origin of these values, even if nothing changes on the node.
+        # After correcting an override that a plugin copied, one more sync is needed to remove it from the node's
+        # ledger.
         return not (self.changes and rendering is not None and rendering.data.ledger.plugin_copies)
 
     def _list_lasting_notes(self) -> tuple[str, ...]:
-        """Return the notes that the next run would have. The plan's other notes describe this run's changes."""
+        """Return the notes that the next sync should repeat, excluding notes about this sync's changes."""
         notes = list(self.node.layout_notes)
         for decision in self.work.decisions.values():
             path, document = decision.source.path, decision.source.document
             if document is not None and document.warnings and path in self.files:
-                # The warnings have line numbers, which a write changes.
+                # Parse the file again, because writing it may have changed the line numbers in the warnings.
                 notes += list_parser_notes(path, self.context.run.source.parse(self.files[path]))
         return tuple(notes)
 
     def _collect_changed_etags(self) -> dict[int, Etags]:
-        """Return the ETags of what this run has written to ConfigDB, by definition ID. Raises ``ConfigDBError``."""
+        """Return the ETags of the documents that this sync has changed, by definition ID. Raises ``ConfigDBError``."""
         if not self.changes and not self.is_ledger_changed:
             return {}
         client, remote = self.context.run.client, self.node.remote
@@ -427,7 +432,7 @@ class _NodeApplier:
 
 
 def _may_undo_override(decision: Decision) -> bool:
-    """Return whether the run changes a file that earlier runs wrote overrides to, other than by repeating them."""
+    """Return whether this sync may change or remove an override that an earlier sync wrote to the file."""
     record = decision.source.record
     if record is None or record.is_plain or decision.file_action is FileAction.NONE:
         return False

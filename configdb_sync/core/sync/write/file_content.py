@@ -1,4 +1,7 @@
-"""Prepare a file's new content, and the records that go with it. This module does no I/O."""
+"""Prepare a file's new content and the corresponding sync records.
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ from configdb_sync.infrastructure.store.records import Record
 
 @dataclass(frozen=True)
 class PreparedWrite:
-    """A file's new content, and the records to store before and after it is written."""
+    """A file's new content, and the sync records to save before and after writing the file."""
 
     pending_record: Record
     confirmed_record: Record
@@ -32,12 +35,15 @@ class PreparedWrite:
 
 
 def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> PreparedWrite:
-    """Render a document's file and records. ``inherited_marks`` come from ``find_inherited_marks``.
+    """Build the new file content and the sync records for a document.
 
-    The caller stores the pending record, writes the file, and stores the confirmed record. At every moment in between,
-    the stored record describes the file on the node, so a killed run never leaves an override that looks like an edit.
+    The caller must save the pending record, write the file, and then save the confirmed record. This order ensures that
+    the saved record always describes the file, so an override is never mistaken for a manual edit after a crash.
 
-    Raises ``DocumentError`` if Ruby could not read the target data.
+    ``inherited_marks`` is the result of ``find_inherited_marks``.
+
+    Raises:
+        DocumentError: Ruby would be unable to read the new data.
     """
     source, action = decision.source, decision.file_action
     rewrite = _render_file(decision, inherited_marks)
@@ -64,7 +70,7 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
         overridden=overridden,
         original_texts=new_texts if overridden else {},
         marks=_collect_type_marks(source, overridden),
-        # Once the node has values of its own in a file that we created, it is no longer ours to remove.
+        # A file that a sync created must no longer be deleted automatically once it contains base values.
         created=is_created and not decision.node_values.values_in_file,
         ambiguous_keys=decision.ambiguous_keys,
         values_before_edits=decision.node_values.values_before_edits,
@@ -88,9 +94,9 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
 def find_inherited_marks(
     decision: Decision, rendering: Rendering | None, decisions: Mapping[str, Decision]
 ) -> dict[str, Json]:
-    """Return the Ruby types that the blocks which rendering has copied to a file have in their own file, by key.
+    """Return the original Ruby types of the blocks that rules copy into this file from other files, by key.
 
-    For example, Puppet's ``:undef`` must not become a string (U19).
+    The types must be preserved. For example, Puppet's ``:undef`` symbol must not become a string (U19).
     """
     marks: dict[str, Json] = {}
     if rendering is None or decision.file_action is FileAction.NONE:
@@ -105,7 +111,7 @@ def find_inherited_marks(
 
 
 def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rewrite | None:
-    """Return the file's new content, or None if the file is left alone or removed."""
+    """Return the file's new content, or None if the file is unchanged or removed."""
     source, document = decision.source, decision.source.document
     if decision.file_action is FileAction.CREATE:
         rewrite = Rewrite(render_new_file(decision.target, inherited_marks), {})
@@ -126,9 +132,9 @@ def _was_created(source: SourceDocument) -> bool:
 
 
 def _collect_type_marks(source: SourceDocument, overridden_keys: Collection[str]) -> Mapping[str, Json]:
-    """Return the Ruby types, such as Symbol, in the node's own values of the overridden keys.
+    """Return the Ruby types, such as Symbol, used in the base values of the overridden keys.
 
-    Recorded type marks take precedence, because the file may contain the override instead of the node's value.
+    Types from the sync record take precedence, because the file may contain the override instead of the base value.
     """
     recorded_marks = {} if source.record is None else source.record.marks
     file_marks = {} if source.document is None else source.document.get_type_marks()

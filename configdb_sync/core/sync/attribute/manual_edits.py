@@ -1,10 +1,14 @@
-"""Upload, keep or undo the changes that were made on a node (U36).
+"""Upload, keep or undo manual edits of a node's files (U36, F8).
 
-``origin`` tells a hand edit from Fuel's write for each overridden leaf. This module does so for the rest of the file,
-and goes by when the change is found. Fuel writes files during a deployment, which runs a sync at three *stages*. A file
-that a stage finds rewritten, at the point where Fuel writes it, is Fuel's (``is_written_by_deployment``). Any other
-change counts as an *edit*. By default both are uploaded. The difference is that an edit is reported, and that the
-record keeps the values that it replaced, so that ``node restore`` can put them back.
+For overridden keys, the ``origin`` module distinguishes manual edits from changes made by Fuel. This module does the
+same for all other keys, based on when the change is detected.
+
+Fuel writes files during a deployment, and the deployment runs a sync at three *stages*. If a stage finds a file
+rewritten at the point where Fuel normally writes it, the change is attributed to Fuel (see
+``is_written_by_deployment``). Any other change is treated as a manual *edit*.
+
+Both kinds of change are uploaded by default. An edit is also reported, and the previous values are saved in the sync
+record so that ``node restore`` can restore them.
 """
 
 from __future__ import annotations
@@ -47,20 +51,23 @@ Leaves = Mapping[KeyPath, JsonOrAbsent]
 def handle_node_changes(
     node_values: NodeValues, remote: RemoteNode, options: RunOptions, rules: RunRules
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Return the values to upload, given what the run does with changes on the node, and notes for the plan.
+    """Apply the sync's policy for changes made on the node. Return the values to upload and notes for the plan.
 
-    ``node_values`` are the file's values without overrides. Suppose that Fuel deployed ``workers: 2``, someone changed
-    it to 3, a sync uploaded that, and the file now says 4::
+    ``node_values`` contains the file's values without overrides.
 
-        the run                      ConfigDB gets   the file gets   values_before_edits
-        follows Fuel's write of it   4               4               none
-        uploads changes (default)    4               4               workers: 2
-        keeps them on the node       3               4               workers: 2
-        undoes them                  2               2               none
+    For example, Fuel deployed ``workers: 2``. Someone changed the value to 3, and a sync uploaded that edit. The file
+    now contains 4. The possible results are::
 
-    So ``values_before_edits`` always leads back to what preceded the first edit, however many have followed.
+        situation                       ConfigDB   file   values_before_edits
+        Fuel has just written the file  4          4      empty
+        changes are uploaded (default)  4          4      workers: 2
+        changes are kept on the node    3          4      workers: 2
+        changes are undone              2          2      empty
 
-    Raises ``AmbiguousError`` if the changes must be kept or undone, but ConfigDB no longer has what preceded them.
+    ``values_before_edits`` always holds the value from before the first edit, however many edits follow.
+
+    Raises:
+        AmbiguousError: The changes should be kept or undone, but ConfigDB no longer has the previous values.
     """
     source = node_values.source
     record, stored_digest = source.record, remote.get_values_digest(source.data_source)
@@ -71,7 +78,8 @@ def handle_node_changes(
     if is_changed and not source.uploaded_digest and stored_digest != EMPTY_DIGEST:
         return _handle_unrecorded_values(source, node_values, options)
     if record is None and not source.has_node_records and options.node_changes is ChangeHandling.UPLOAD:
-        return node_values, ()  # Nailgun has only the base files, so the others may always have been there.
+        # An upload from Nailgun includes only the base files, so a file that ConfigDB lacks is not necessarily new.
+        return node_values, ()
     if is_changed and record is not None and is_changed_externally(stored_digest, node_values.digest, record):
         return _handle_change_on_both_sides(source, node_values, options)
 
@@ -82,7 +90,7 @@ def handle_node_changes(
         node_values, baseline = _exclude_overridden_leaves(source, node_values, baseline, remote, rules)
         is_changed = node_values.digest != baseline.digest
 
-    # Even an unchanged file may have edits to undo: those that earlier runs have uploaded.
+    # Even an unchanged file may need restoring, because an earlier sync may have uploaded its edits.
     if options.node_changes is ChangeHandling.UNDO and baseline.is_earlier_version(source):
         return _undo_edits(source, node_values, baseline.values, baseline.revert_edits(source), rules.masker)
     node_values = replace(node_values, is_changed_on_node=is_changed, values_before_edits=source.values_before_edits)
@@ -93,12 +101,12 @@ def handle_node_changes(
 
 @dataclass(frozen=True, repr=False)
 class _Baseline:
-    """What a file is compared with to find its new edits.
+    """The reference values that a file is compared with to detect new edits.
 
     Attributes:
-        values: ConfigDB's values. For an unchanged file its own stand in, which saves a request.
-        digest: The digest of ConfigDB's values.
-        uploaded_digest: The digest of our last upload, or None without a record.
+        values: The values in ConfigDB. If the file is unchanged, its values are used instead, which saves a request.
+        digest: The digest of the values in ConfigDB.
+        uploaded_digest: The digest of the last upload, or None if there is no sync record.
     """
 
     values: Document
@@ -107,15 +115,18 @@ class _Baseline:
 
     @property
     def is_last_upload(self) -> bool:
-        """Whether ConfigDB still has what we uploaded, so that every difference arose on the node."""
+        """Whether ConfigDB still holds the last upload, in which case any difference comes from the node."""
         return self.digest == self.uploaded_digest
 
     def is_earlier_version(self, source: SourceDocument) -> bool:
-        """Return whether the file once had these values. One that ConfigDB has never had was not necessarily empty."""
+        """Return whether the baseline is a real earlier version of the file.
+
+        An empty baseline may only mean that the file was never uploaded, not that the file was empty.
+        """
         return bool(self.values) or (self.uploaded_digest == EMPTY_DIGEST and not source.matches_record)
 
     def revert_edits(self, source: SourceDocument) -> Document:
-        """Return the values without the edits that earlier runs have uploaded."""
+        """Return the baseline values without the manual edits that earlier syncs uploaded."""
         return replace_leaves(self.values, source.values_before_edits, self.values)
 
 
@@ -125,14 +136,18 @@ def is_changed_externally(stored_digest: str, node_digest: str, record: Record) 
 
 
 def _is_changed_on_node(source: SourceDocument, node_values: NodeValues, stored_digest: str) -> bool:
-    """Return whether the node's values are new. If they equal our last upload, it is ConfigDB that has changed."""
+    """Return whether the values were changed on the node.
+
+    If they differ from ConfigDB but still match the last upload, the change was made in ConfigDB instead.
+    """
     return not source.is_new_node and node_values.digest not in {stored_digest, source.uploaded_digest}
 
 
 def _accept_deployed_file(source: SourceDocument, node_values: NodeValues) -> NodeValues:
-    """Take a file for Fuel's work, and forget the edits that it has replaced."""
+    """Treat a file as written by Fuel, and stop tracking the manual edits that Fuel has overwritten."""
     evidence = source.evidence
-    # The deployment may have skipped the task that writes the file. Then Fuel still has what an edit replaced.
+    # The deployment may have skipped the task that writes this file. Keep tracking an edit if Fuel still has the value
+    # from before that edit.
     edits = {path: value for path, value in source.values_before_edits.items() if evidence.is_fuel_value(path, value)}
     return replace(node_values, values_before_edits=_omit_fuel_values(edits, node_values.values, evidence))
 
@@ -140,28 +155,32 @@ def _accept_deployed_file(source: SourceDocument, node_values: NodeValues) -> No
 def _handle_unrecorded_values(
     source: SourceDocument, node_values: NodeValues, options: RunOptions
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Replace stored values that the file is not known to have had. The differences are no edits, so none is undone.
+    """Handle a file that differs from ConfigDB when no sync record shows that the two ever matched.
 
-    Raises ``AmbiguousError`` if the run may not upload.
+    The file's values replace the values in ConfigDB. The differences are not recorded as edits, so they cannot be
+    undone. Raises ``AmbiguousError`` if this sync is not allowed to upload changes.
     """
     cause = "its values in ConfigDB are from Nailgun, or from a sync whose record is lost"
     if options.node_changes is not ChangeHandling.UPLOAD:
         raise AmbiguousError(
-            f"cannot tell whether the file was edited, because {cause}; it was left alone",
+            f"cannot tell whether the file was edited, because {cause}; the file was left unchanged",
             hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
         )
-    return node_values, (f"{source.path}: {cause}; the node's values replace them",)
+    return node_values, (f"{source.path}: {cause}. The stored data is overwritten with the node's values",)
 
 
 def _handle_change_on_both_sides(
     source: SourceDocument, node_values: NodeValues, options: RunOptions
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Upload an edited file whose earlier values ConfigDB has lost. Raises ``AmbiguousError`` if the run may not."""
-    # An upload from Nailgun has values that Fuel has not deployed yet, so they must not reach the file.
+    """Handle a file whose values have changed both on the node and in ConfigDB, by uploading the node's values.
+
+    Raises ``AmbiguousError`` if this sync is not allowed to upload changes.
+    """
+    # An upload from Nailgun may contain values that are not deployed yet, so they must not be written to the file.
     cause = "an upload from Nailgun or another tool has replaced its earlier values in ConfigDB"
     if options.node_changes is not ChangeHandling.UPLOAD:
         raise AmbiguousError(
-            f"the file was changed on the node, and {cause}; it was left alone",
+            f"the file was changed on the node, and {cause}; the file was left unchanged",
             hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
         )
     note = f"{source.path}: its changes cannot be undone, because {cause}"
@@ -171,11 +190,12 @@ def _handle_change_on_both_sides(
 def _exclude_overridden_leaves(
     source: SourceDocument, node_values: NodeValues, baseline: _Baseline, remote: RemoteNode, rules: RunRules
 ) -> tuple[NodeValues, _Baseline]:
-    """Make both sides agree on discarded edits and on overrides that Fuel has taken over.
+    """Remove override-related differences between the file and the baseline, so they are not mistaken for edits.
 
-    Neither is a change to upload, keep or undo.
+    There are two cases: a discarded edit of an overridden key, and an override whose value Fuel has since adopted.
     """
-    if rules.rule_set.revision or remote.has_overrides(source.data_source):  # The ledger may cost a request.
+    # Reading the node's ledger may require a request, so skip it if there cannot be any overrides.
+    if rules.rule_set.revision or remote.has_overrides(source.data_source):
         node_values = _discard_edits_of_equal_overrides(source, node_values, baseline.values, remote.ledger)
     values = replace_leaves(baseline.values, node_values.taken_over_leaves, baseline.values)
     digest = compute_values_digest(values, source.document)
@@ -185,9 +205,9 @@ def _exclude_overridden_leaves(
 def _handle_new_edits(
     source: SourceDocument, node_values: NodeValues, baseline: _Baseline, options: RunOptions, rules: RunRules
 ) -> NodeValues:
-    """Choose which edits to upload, and note the values that they replace in ConfigDB."""
+    """Choose which new edits to upload, and save the values that they replace in ConfigDB."""
     if options.node_changes is ChangeHandling.UNDO:
-        # There is no earlier version to go back to, so both sides stay as they are. The planner reports that.
+        # There is no earlier version to restore, so leave the file and ConfigDB unchanged. The plan reports this.
         digest = compute_values_digest(baseline.values, source.document)
         return replace(node_values, values=baseline.values, digest=digest, kept_values=node_values.values)
 
@@ -201,21 +221,22 @@ def _handle_new_edits(
 
     edits = _find_earlier_values(baseline.revert_edits(source), node_values.values)
     if options.node_changes is ChangeHandling.UPLOAD and options.stage is not None:
-        # The running deployment may have written the file after all, so a value that Fuel itself has is no edit.
+        # The running deployment may have written the file, so values that match Fuel's are not treated as edits.
         edits = _omit_fuel_values(edits, node_values.values, source.evidence)
         return replace(node_values, is_changed_on_node=bool(edits), values_before_edits=edits)
     return replace(node_values, values_before_edits=edits)
 
 
 def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Document, rules: RunRules) -> NodeValues:
-    """Return the stored values, with the file's changes kept apart.
+    """Return the values from ConfigDB, with the file's changed values held separately in ``kept_values``.
 
-    Rules are rendered on the stored values, so the changes that a rule depends on are uploaded all the same (F8).
+    As an exception, changes that a rule depends on are uploaded, because rules are rendered from ConfigDB's values.
     """
     active_rules = rules.rule_set.list_possible_rules(rules.now)
     paths = list(_find_changes_that_rules_need(stored, node_values.values, active_rules, source.evidence))
     if paths and not stored:
-        return node_values  # With a part of a new file in ConfigDB, a restore would take the rest for edits.
+        # Upload a new file completely. After a partial upload, a restore would mistake the remaining keys for edits.
+        return node_values
     values = replace_leaves(stored, {path: get_value(node_values.values, path) for path in paths}, stored)
     digest = compute_values_digest(values, source.document)
     if digest == node_values.digest:
@@ -226,14 +247,17 @@ def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Docum
 def _find_changes_that_rules_need(
     stored: Document, values: Document, rules: Collection[Rule], evidence: Evidence
 ) -> Iterator[KeyPath]:
-    """Yield the changed paths of a file without which rules would be hidden, or would spread outdated values."""
-    # A rule for one data source may copy the whole block there from another file.
+    """Yield the changed keys that must be uploaded for the rules to work correctly.
+
+    Without the upload, the file could hide a rule, or a rule could copy outdated values to other files.
+    """
+    # A rule that targets a specific data source may copy the whole block into it from another file.
     copied_keys = {rule.key[0] for rule in rules if rule.data_source is not None}
     for key in sorted({rule.key[0] for rule in rules}):
         is_added = key in values and key not in stored
         is_removed = key in stored and key not in values
         if is_added or (is_removed and not evidence.is_base_file):
-            yield (key,)  # The top-level keys decide which files a rule goes to.
+            yield (key,)  # A file's top-level keys determine which rules apply to it.
         elif key in copied_keys:
             changed_paths = find_changed_paths(stored.get(key, ABSENT), values.get(key, ABSENT), (key,))
             yield from (path for path in changed_paths if evidence.is_fuel_value(path, get_value(values, path)))
@@ -242,17 +266,20 @@ def _find_changes_that_rules_need(
 def _discard_edits_of_equal_overrides(
     source: SourceDocument, node_values: NodeValues, stored: Document, ledger: Ledger
 ) -> NodeValues:
-    """Ignore a person's changes to keys whose override equals the node's own value, and therefore has no record."""
+    """Discard manual edits of keys whose override equals the base value.
+
+    Such an override does not change the file, so it is listed in the node's ledger but not in the sync record.
+    """
     if source.document is None:
         return node_values
     edited_leaves = []
     for key, data_source, synced_digest in sorted(ledger.synced):
         if data_source != source.data_source:
             continue
-        own_value = get_value(stored, key)
-        is_equal_override = synced_digest == compute_digest(own_value)
-        if is_equal_override and not is_json_equal(own_value, get_value(node_values.values, key)):
-            leaf = OverriddenLeaf(key, own_value, (own_value,), get_value(source.document.values, key))
+        base_value = get_value(stored, key)
+        is_equal_override = synced_digest == compute_digest(base_value)
+        if is_equal_override and not is_json_equal(base_value, get_value(node_values.values, key)):
+            leaf = OverriddenLeaf(key, base_value, (base_value,), get_value(source.document.values, key))
             if find_origin(leaf, source.evidence) is Origin.PERSON:
                 edited_leaves.append(leaf)
     if not edited_leaves:
@@ -269,22 +296,23 @@ def _discard_edits_of_equal_overrides(
 
 
 def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
-    """Return whether a file counts as the work of the running deployment, which leaves no marker in it.
+    """Return whether a file's contents should be attributed to the running deployment.
 
-    In general, a stage must find the file rewritten on a node that Nailgun is deploying. The exceptions follow from the
-    order of a deployment: Fuel uploads the base files before ``pre``, computes ``globals`` before ``main``, and runs
-    all other tasks before ``post``.
+    Normally this is true if a stage finds the file rewritten, without a marker comment, while Nailgun is deploying the
+    node. The exceptions follow from the order of a deployment: Fuel uploads the base files before the ``pre`` stage,
+    generates ``globals.yaml`` before ``main``, and runs all other tasks before ``post``.
     """
     if stage is Stage.MAIN and source.matches_record and is_globals_due(source):
-        # An attempt that failed before this stage has written the file, and an earlier run took that for an edit.
+        # An earlier deployment wrote the file but failed before this stage. A sync then mistook the change for an edit.
         return source.is_deploying
     if stage is None or (source.document is not None and source.document.marker is not None):
         return False
     if stage is Stage.POST:
-        # A node is ready again after its last task, so its status says nothing. Nailgun can vouch for a base file.
+        # A node's status returns to "ready" after its last task, so the status is unreliable in this stage. It is still
+        # required for base files, because their values can be checked against Nailgun instead.
         return source.is_rewritten and (source.is_deploying or not source.evidence.is_base_file)
     if is_operator_file(source.data_source) and stage is Stage.PRE:
-        # Only a plugin's task would write there, and it has not run yet.
+        # During a deployment, only plugin tasks write to these files, and they have not run yet.
         return False
     if source.data_source == GLOBALS:
         return source.is_deploying and stage is Stage.MAIN and source.is_rewritten
@@ -292,21 +320,24 @@ def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> boo
 
 
 def is_globals_due(source: SourceDocument) -> bool:
-    """Return whether a file is ``globals``, and Fuel has changed its inputs since the last stage ``main``."""
+    """Return whether the file is ``globals.yaml`` and Fuel has changed its inputs since the last ``main`` stage."""
     if source.data_source != GLOBALS or source.record is None or source.file is None:
         return False
     return source.record.awaits_regeneration or source.evidence.has_new_inputs
 
 
 def _omit_fuel_values(edits: Leaves, values: Document, evidence: Evidence) -> Leaves:
-    """Return the edits without the leaves whose present value is Fuel's."""
+    """Return ``edits`` without the keys whose current value matches the value in Fuel."""
     return {path: value for path, value in edits.items() if not evidence.is_fuel_value(path, get_value(values, path))}
 
 
 def _undo_edits(
     source: SourceDocument, node_values: NodeValues, stored: Document, original: Document, masker: Masker
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Return the values with the ``original`` ones in place of edits, and notes. Secrets in doubt are left alone."""
+    """Replace edited values with the ``original`` values. Return the result and notes for the plan.
+
+    A secret is not restored if Fuel may have changed it in the meantime.
+    """
     values = node_values.values
     edits = _omit_fuel_values(_find_earlier_values(original, values), values, source.evidence)
     masker = masker.with_secrets_in([original, values, *source.evidence.load_base_versions()])
@@ -317,7 +348,7 @@ def _undo_edits(
     ]
     edits = {path: value for path, value in edits.items() if path not in secret_paths}
 
-    # A secret in doubt changes on neither side: the file keeps its value, and so does ConfigDB.
+    # If Fuel may have changed a secret, leave it unchanged both in the file and in ConfigDB.
     file_values = replace_leaves(values, edits, values)
     uploaded = replace_leaves(file_values, {path: get_value(stored, path) for path in secret_paths}, file_values)
     kept_values = None if is_json_equal(uploaded, file_values) else file_values
@@ -325,9 +356,12 @@ def _undo_edits(
     notes = []
     if secret_paths:
         keys = format_masked_keys(secret_paths, masker)
-        notes.append(f"{source.path}: not restored, because Fuel may have replaced the earlier secret: {keys}")
+        notes.append(
+            f"{source.path}: these secrets are not restored, because Fuel may have replaced their earlier values:"
+            f" {keys}"
+        )
     notes += describe_lost_symbols(source.path, edits, values, masker)
-    # A later restore may know more, for example if Nailgun is unavailable now.
+    # Keep tracking the skipped edits. A later restore may succeed, for example once Nailgun is available again.
     remaining_edits = {
         path: value for path, value in _find_earlier_values(original, uploaded).items() if path in secret_paths
     }
@@ -336,16 +370,22 @@ def _undo_edits(
 
 
 def describe_lost_symbols(path: str, earlier_values: Leaves, values: Document, masker: Masker) -> Iterator[str]:
-    """Yield a note if putting ``earlier_values`` back into a file with ``values`` turns Ruby symbols into strings."""
+    """Yield a note if restoring ``earlier_values`` would turn Ruby symbols into strings.
+
+    ``values`` is the current data in the file.
+    """
     if symbol_paths := list(_find_lost_symbols(earlier_values, values)):
         keys = format_masked_keys(symbol_paths, masker)
-        yield f"{path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}"
+        yield (
+            f"{path}: Ruby symbols are restored as strings in {keys}. To turn them back into symbols, deploy the"
+            " node in Fuel"
+        )
 
 
 def _find_lost_symbols(earlier_values: Leaves, values: Document) -> Iterator[KeyPath]:
-    """Yield the leaves that would be restored as strings, although they look like Ruby symbols.
+    """Yield the keys whose values look like Ruby symbols but would be restored as strings.
 
-    ConfigDB has a symbol as text, and only a symbol at the same place in the file gives it its type back.
+    ConfigDB stores symbols as strings. The type can be recovered only if the file still has a symbol at the same key.
     """
     for path, value in earlier_values.items():
         for leaf_path, leaf in iter_leaves(value, path):
@@ -361,14 +401,15 @@ def _has_symbol_text(value: JsonOrAbsent) -> bool:
 def _may_be_retired(
     path: KeyPath, earlier: JsonOrAbsent, values: Document, stored: Document, evidence: Evidence, *, masker: Masker
 ) -> bool:
-    """Return whether a leaf's ``earlier`` value is a secret that Fuel may have replaced with the one in ``values``."""
+    """Return whether ``earlier`` is a secret that Fuel may have replaced with the current value in ``values``."""
     if evidence.is_fuel_value(path, earlier):
         return False
     if masker.mask_path(path) != path:
         # The key itself is the secret, so its replacement looks like one deletion and one addition.
         return True
     present = get_value(values, path)
-    # Tasks copy secrets to other keys. Where a copy is now, there was one of the previous secret, which may be unknown.
+    # Tasks copy secrets to other keys. If this key now holds a copy of a secret, assume that its earlier value was a
+    # copy of the previous secret, even if the masker does not recognize it.
     is_secret = masker.with_keys_of_copies(present, path).mask(path, earlier) != earlier
     was_just_deleted = present is ABSENT and is_json_equal(get_value(stored, path), earlier)
     if was_just_deleted or not is_secret:
@@ -382,12 +423,12 @@ def _may_be_retired(
 def build_unrestored_error(
     source: SourceDocument, node_id: str, environment_id: int, *, is_uploaded: bool
 ) -> AmbiguousError:
-    """Return the error for a file in which a restore leaves changes."""
-    hint = "deploy the node in Fuel, correct the file, or delete it if it does not belong there"
+    """Return the error for a file that could not be fully restored."""
+    hint = "either deploy the node in Fuel or correct the file. If the file does not belong on the node, delete it"
     if not is_uploaded:
-        hint += f"; to upload it as it is, run `configdb-sync sync --env {environment_id} --node {node_id}`"
+        hint += f". To upload the file as it is, run `configdb-sync sync --env {environment_id} --node {node_id}`"
     return AmbiguousError(
-        "the file has changes that cannot be undone safely; they were left alone",
+        "the file has changes that cannot be undone safely; they were left in place",
         hint=hint,
         node=node_id,
         file=source.path,
@@ -396,7 +437,7 @@ def build_unrestored_error(
 
 
 def format_masked_keys(paths: Iterable[KeyPath], masker: Masker) -> str:
-    """Return keys as text for a message."""
+    """Format a list of keys for a message, masking any secrets in the key names."""
     return sanitize_line(format_names(format_key(masker.mask_path(path)) for path in paths), _MAX_KEYS_LENGTH)
 
 
