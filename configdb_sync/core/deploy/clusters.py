@@ -1,7 +1,9 @@
-"""Which nodes stand in for each other, and when one of them can be spared (U37). This module does no I/O.
+"""Define service clusters, and determine whether a member can safely be taken out of service (U37).
 
-A *cluster* here is a set of nodes that hold a quorum or replicas, such as the controllers. It is not what Nailgun calls
-a cluster, which is an environment. A member's *peers* are the other nodes that have one of its clustered roles.
+Here, a *cluster* is a set of nodes that form a quorum or hold replicas, such as the controllers. (Nailgun uses the same
+word for an environment.) The *peers* of a node are the other nodes that share one of its clustered roles.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -18,12 +20,12 @@ from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, get_item_kind, is_ho
 
 
 class ClusterKind(NamedTuple):
-    """A kind of cluster.
+    """A type of service cluster, such as the control plane or MongoDB.
 
     Attributes:
-        roles: The roles and tags of its members, without ``primary-``. The first one names the cluster.
-        replicas: A regular expression for the start of the health items that every member should have.
-        shared_keys: Globs for the keys and options that cannot change on one member at a time.
+        roles: The roles and tags of the members, without the ``primary-`` prefix. The first role is the cluster name.
+        replicas: A regular expression that matches the start of the health item names expected on every member.
+        shared_keys: Globs for the keys and options that must change on all members at the same time.
     """
 
     roles: tuple[str, ...]
@@ -32,11 +34,11 @@ class ClusterKind(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The name by which the operator refers to it."""
+        """The cluster name, as used with ``--together``."""
         return self.roles[0]
 
     def is_replica(self, item: str) -> bool:
-        """Return whether every member should have a health item."""
+        """Return whether a health item, such as ``nova-api``, is expected on every cluster member."""
         return bool(re.match(self.replicas, item))
 
     def includes(self, node: Node) -> bool:
@@ -52,14 +54,15 @@ _ACCOUNT_FIELDS = (
     *("user", "password", "user_password", "db_user", "db_password"),
     *("rabbit_password", "root_password", "wsrep_password"),
 )
-# The first controller's tasks change the account itself, which locks out every node that has the old password. An
-# option such as database/connection changes no account, so it is deliberately missing here: a typo must stop early.
+# For these keys, deploying the first controller changes the account itself, which locks out every node that still uses
+# the old password. Options such as database/connection are deliberately omitted. They do not change an account, and
+# deploying them one node at a time catches a typo early.
 _ACCOUNT_KEYS = (
     *(f"{service}.{field}" for service in _SERVICES_WITH_ACCOUNTS for field in _ACCOUNT_FIELDS),
     *(f"{block}.*.*passw*d" for block in ("quantum_settings", "neutron_config")),
     *("neutron_db_password", "neutron_user_password", "nova_db_password"),
 )
-# One member signs or encrypts with these, and another one verifies or decrypts.
+# All members must share these secrets, because data that one member signs or encrypts is read by another.
 _SIGNING_KEYS = (
     *("*[./]auth_encryption_key", "*[./]fixed_key", "*[./]memcache_secret_key", "*metadata_proxy_*secret"),
     *("*[./]metering_secret", "*/telemetry_secret", "keystone.admin_token", "keystone.conf:DEFAULT/admin_token"),
@@ -67,7 +70,7 @@ _SIGNING_KEYS = (
 )
 
 CONTROL_PLANE = ClusterKind(
-    # From Fuel 9.2 on, four tags can move to other nodes. Before, plugins did that with roles of their own.
+    # Since Fuel 9.2, four controller tags can be moved to other nodes. Earlier releases used plugin roles for this.
     roles=(
         *("controller", "database", "keystone", "neutron", "rabbitmq"),
         *("standalone-database", "standalone-keystone", "standalone-rabbitmq"),
@@ -90,7 +93,7 @@ CLUSTERS = (
     ClusterKind(("infrastructure_alerting",), "pacemaker:nagios"),
     ClusterKind(("contrail-db", "contrail-config", "contrail-control"), "cassandra|zookeeper"),
 )
-"""In the order of deployment."""
+"""All known cluster types, in deployment order."""
 
 
 def parse_clusters(names: Iterable[str]) -> frozenset[ClusterKind]:
@@ -101,49 +104,54 @@ def parse_clusters(names: Iterable[str]) -> frozenset[ClusterKind]:
     except KeyError as error:
         raise SettingsError(
             f"`together` has the invalid value {error.args[0]!r}",
-            hint=f"name one of {', '.join(by_name)}; for other roles, use `batch`",
+            hint=f"use one of {', '.join(by_name)}; for other roles, use `batch`",
         ) from None
 
 
 def list_clustered_roles(node: Node) -> frozenset[str]:
-    """Return the roles that make a node a member of a cluster. A plain compute has none."""
+    """Return the roles that make a node a cluster member. The result is empty for a plain compute node."""
     return frozenset(role for cluster in CLUSTERS for role in cluster.roles if node.has_role(role))
 
 
 def list_peers(node_ids: Collection[str], members: Mapping[str, frozenset[str]]) -> list[str]:
-    """Return the nodes that must serve while these are deployed. ``members`` has the clustered roles by node ID."""
+    """Return the other cluster members that must keep serving while ``node_ids`` are deployed.
+
+    ``members`` maps each node ID to the node's clustered roles.
+    """
     roles = {role for node_id in node_ids for role in members.get(node_id, ())}
     peer_ids = [peer_id for peer_id, peer_roles in members.items() if peer_id not in node_ids and roles & peer_roles]
     return sorted(peer_ids, key=natural_sort_key)
 
 
-def find_weak_items(
+def find_degraded_items(
     own: HealthSample, own_roles: frozenset[str], peer: HealthSample, peer_roles: frozenset[str]
 ) -> set[str]:
-    """Return the health items for which a peer could not stand in while a node is deployed.
+    """Return the health items that a peer could not take over while a node is being deployed.
 
-    What is broken on the node too does not count, because deploying the node cannot lose it. So a service that is down
-    on all controllers blocks nothing, and can be repaired. If it is down on nodes 1 and 2, only node 3 is refused.
+    Items that are also broken on the node itself are ignored, because deploying the node cannot make them worse. For
+    example, a service that is down on all three controllers does not block the rollout, so it can be repaired. If the
+    service is down on nodes 1 and 2, only the deployment of node 3 is refused.
     """
-    weak_items = set(peer.unhealthy - own.unhealthy - own.unstable)
-    # Most large clouds have a broken router or network somewhere, which says nothing about the node that hosts it.
-    weak_items = {item for item in weak_items if not is_hosted(item)}
-    # A volume backend that only the peer has is no replica of anything on the node.
-    weak_items = {item for item in weak_items if get_item_kind(item) != "volume" or item in own.healthy}
-    # No two nodes share an OSD's item, but a node without a working OSD has none to lose either.
+    degraded = set(peer.unhealthy - own.unhealthy - own.unstable)
+    # Most large clouds have a broken router or network somewhere. This does not mean that its host is unhealthy.
+    degraded = {item for item in degraded if not is_hosted(item)}
+    # A volume backend that exists only on the peer does not replicate anything on this node.
+    degraded = {item for item in degraded if get_item_kind(item) != "volume" or item in own.healthy}
+    # OSD item names are unique to each node, so they cannot be compared. If this node has no working OSD, deploying it
+    # cannot take another OSD down.
     if not any(item.startswith(OSD_PREFIX) for item in own.healthy):
-        weak_items = {item for item in weak_items if not item.startswith(OSD_PREFIX)}
-    # A database that keeps losing its sync is not reported as unhealthy.
+        degraded = {item for item in degraded if not item.startswith(OSD_PREFIX)}
+    # A database that repeatedly falls out of sync is reported as unstable rather than unhealthy.
     if GALERA_ITEM in own.healthy and GALERA_ITEM in peer.unstable:
-        weak_items.add(GALERA_ITEM)
-    # A daemon that was simply stopped is not reported as unhealthy. It only shows in a comparison of like nodes.
+        degraded.add(GALERA_ITEM)
+    # A stopped daemon is not reported as unhealthy. It can only be detected by comparing nodes with the same roles.
     for cluster in CLUSTERS:
         roles = own_roles.intersection(cluster.roles)
         if roles and roles <= peer_roles:
-            weak_items |= _list_replicas(cluster, own) - _list_replicas(cluster, peer)
-    return weak_items
+            degraded |= _list_replicas(cluster, own) - _list_replicas(cluster, peer)
+    return degraded
 
 
 def _list_replicas(cluster: ClusterKind, health: HealthSample) -> set[str]:
-    """Return a node's healthy replicas without the numbers of instances, so ``ceph-osd@4`` gives ``ceph-osd``."""
+    """Return a node's healthy replicas without instance numbers: ``ceph-osd@4`` becomes ``ceph-osd``."""
     return {match[0] for item in health.healthy if (match := re.match(cluster.replicas, item))}

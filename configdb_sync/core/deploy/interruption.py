@@ -1,15 +1,15 @@
-"""A request to stop a rollout before its end (U39).
+"""Stop a rollout early on request (U39).
 
-Unlike ``KeyboardInterrupt``, it takes effect only where the rollout can leave the nodes in a known state:
+Unlike ``KeyboardInterrupt``, a stop request takes effect only when the nodes are in a known state:
 
-==================  ====================================  ===================================
-the rollout is      without ``roll_back``                 with it
-==================  ====================================  ===================================
-between batches     stops                                 the same
-in a direct batch   finishes and checks it, then stops    puts the old lines back, then stops
-in a rollback       finishes and checks it, then stops    the same
-in Fuel's tasks     follows and checks them, then stops   the same
-==================  ====================================  ===================================
+=======================  =========================================  ======================
+current activity         ``roll_back=False``                        ``roll_back=True``
+=======================  =========================================  ======================
+between batches          stops                                      the same
+writing service options  finishes and checks the batch, then stops  rolls back, then stops
+rolling back             finishes and checks the batch, then stops  the same
+running Fuel tasks       waits and checks the batch, then stops     the same
+=======================  =========================================  ======================
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ from configdb_sync.core.deploy.report import RETRY_HINT
 from configdb_sync.errors import ConfigDBSyncError
 
 POLL_SECONDS = 1.0
-"""How often a long wait looks for a request."""
+"""How often to check for a stop request during a long wait."""
 
 
 @dataclass(eq=False)
 class RolloutInterruptedError(ConfigDBSyncError):
-    """A rollout has stopped on request.
+    """A rollout was stopped on request.
 
-    ``unwell`` has, by node ID, the health items that a check had already found broken. That is the likeliest reason
-    to press Ctrl-C, so the batch's values then count as failed.
+    ``unwell`` contains the health items that were already found broken, by node ID. If there are any, the batch's
+    values are recorded as failed, because a broken service is the most likely reason for pressing Ctrl-C.
     """
 
     unwell: Mapping[str, frozenset[str]] = field(default_factory=dict)
@@ -37,28 +37,34 @@ class RolloutInterruptedError(ConfigDBSyncError):
 
 @dataclass
 class Interruption:
-    """Pass one to ``Environment.deploy``, and call ``request`` from a signal handler, a listener or another thread.
+    """A handle for stopping a running rollout.
+
+    Pass an instance to ``Environment.deploy``, and call ``request`` from a signal handler, a listener or another
+    thread.
 
     Attributes:
-        cause: What has asked first, such as ``Ctrl-C``, or None.
+        cause: The cause of the first stop request, such as ``Ctrl-C``, or None if there has been no request.
     """
 
     cause: str | None = None
     wants_rollback: bool = False
 
     def request(self, cause: str, *, roll_back: bool = True) -> None:
-        """Have the rollout start no further batch. With ``roll_back``, a direct batch is taken back at once."""
+        """Ask the rollout to stop before its next batch.
+
+        If ``roll_back`` is true and the current batch only writes service options, it is rolled back immediately.
+        """
         self.cause = self.cause or cause
         self.wants_rollback |= roll_back
 
     def check(self) -> None:
-        """Raise ``RolloutInterruptedError`` after any request."""
+        """Raise ``RolloutInterruptedError`` if a stop was requested."""
         if self.cause is not None:
             raise RolloutInterruptedError(
-                f"the rollout was interrupted by {self.cause}", hint=f"to go on, {RETRY_HINT}"
+                f"the rollout was interrupted by {self.cause}", hint=f"to continue, {RETRY_HINT}"
             )
 
     def check_rollback(self) -> None:
-        """Raise ``RolloutInterruptedError`` after a request for a rollback."""
+        """Raise ``RolloutInterruptedError`` if a stop with rollback was requested."""
         if self.wants_rollback:
             self.check()

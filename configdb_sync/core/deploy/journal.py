@@ -1,4 +1,7 @@
-"""What one rollout leaves for the next: the open batch, and the services that it found stopped (U34)."""
+"""The rollout journal, which lets a rollout recover from an earlier failure (U34).
+
+The journal records the batch that is in progress, and the services that previous batches left stopped.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +21,16 @@ from configdb_sync.infrastructure.store.schema import ROLLOUTS
 
 @dataclass(frozen=True)
 class OpenBatch:
-    """A batch that has begun, and whose outcome has not been dealt with.
+    """An unfinished batch: it has started, but its outcome has not been processed yet.
 
     Attributes:
-        services: The health items that must be healthy afterward, by ID of the nodes that can be checked.
-        previous_id: The newest transaction before the request, or 0.
-        id: The transaction. None until Nailgun has responded, and for a direct batch.
-        is_rolling_back: It is direct, and has not passed. ``batch`` has the nodes that must get their old lines back.
-        has_saved_changes: Fuel had changes that were saved but not deployed, so the transaction must be deleted.
+        services: The health items that must be healthy after the batch, by node ID. Nodes that cannot be checked are
+            omitted.
+        previous_id: The ID of the newest Nailgun transaction before the batch started, or 0.
+        id: The ID of the batch's transaction. None if Nailgun has not responded yet, or if the batch runs no tasks.
+        is_rolling_back: Whether the batch's options are being rolled back. If so, ``batch`` contains only the nodes to
+            restore.
+        has_saved_changes: Whether Fuel had saved but undeployed changes. If so, the transaction must be deleted.
     """
 
     batch: Batch
@@ -37,7 +42,7 @@ class OpenBatch:
     has_saved_changes: bool = False
 
     def describe(self) -> str:
-        """Return what is wrong with its nodes if no rollout is working on it (U39)."""
+        """Describe the risk to the nodes if this batch is left unfinished (U39)."""
         if self.is_rolling_back:
             return "the rollback of a batch was not finished, so services may be down"
         if self.batch.is_direct:
@@ -49,19 +54,20 @@ class OpenBatch:
         return f"{name} may continue in Fuel, and its outcome has not been checked{risk}"
 
     def select(self, node_ids: Collection[str]) -> OpenBatch:
-        """Return it with only those of its nodes and their peers that are in ``node_ids``."""
+        """Return a copy of the batch that is limited to the nodes in ``node_ids``."""
         services = {node_id: items for node_id, items in self.services.items() if node_id in node_ids}
         return replace(self, batch=self.batch.select(node_ids), services=services)
 
 
 @dataclass(frozen=True)
 class JournalEntry:
-    """The journal of one environment.
+    """The rollout journal of one environment.
 
-    ``stopped_services`` has, by node ID, the health items that were healthy before a batch, and not since.
-    Without it, a second attempt would take a service that the first one stopped for one that never ran.
-
-    ``unrestored`` has, by node ID, the options whose old lines a rollback could not put back. The node still has them.
+    Attributes:
+        open_batch: The unfinished batch, if any.
+        stopped_services: The health items that went down during a batch and have not recovered, by node ID. Without
+            this record, the next rollout would assume that these services had never been running.
+        unrestored: The options that a rollback failed to restore, by node ID. Their backups are still on the node.
     """
 
     open_batch: OpenBatch | None = None
@@ -70,13 +76,17 @@ class JournalEntry:
 
     @property
     def open_transaction(self) -> OpenBatch | None:
-        """The open batch, if it is one that Fuel runs."""
+        """The unfinished batch if it runs Fuel tasks, otherwise None."""
         if self.open_batch is None or self.open_batch.batch.is_direct:
             return None
         return self.open_batch
 
     def close_batch(self, batch: Batch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
-        """Return the entry after a batch, given the items that were found ``down`` on its nodes and on their peers."""
+        """Return a copy of the entry in which the batch is finished.
+
+        ``down`` contains the health items that were found down after the batch, by node ID. It may include other
+        members of the same cluster.
+        """
         stopped = {node_id: items for node_id, items in self.stopped_services.items() if node_id not in batch.keys}
         for node_id, items in down.items():
             stopped[node_id] = items.union(stopped.get(node_id, ()))
@@ -84,26 +94,29 @@ class JournalEntry:
         return JournalEntry(stopped_services=stopped, unrestored=unrestored)
 
     def close_rollback(
-        self, request: OpenBatch, down: Mapping[str, frozenset[str]], unrestored_ids: Collection[str]
+        self, open_batch: OpenBatch, down: Mapping[str, frozenset[str]], unrestored_ids: Collection[str]
     ) -> JournalEntry:
-        """Like ``close_batch``. A peer that the batch had harmed may have recovered too."""
+        """Return a copy of the entry in which a rollback is finished.
+
+        Unlike ``close_batch``, this also clears the outages of other cluster members that have recovered.
+        """
         unchecked = {
             node_id: rest
             for node_id, items in self.stopped_services.items()
-            if (rest := items.difference(request.services.get(node_id, ())))
+            if (rest := items.difference(open_batch.services.get(node_id, ())))
         }
-        entry = replace(self, stopped_services=unchecked).close_batch(request.batch, down)
-        return entry.add_unrestored(request.batch.select(unrestored_ids))
+        entry = replace(self, stopped_services=unchecked).close_batch(open_batch.batch, down)
+        return entry.add_unrestored(open_batch.batch.select(unrestored_ids))
 
     def add_unrestored(self, batch: Batch) -> JournalEntry:
-        """Return the entry after the old lines of a batch's options could not be put back."""
+        """Return a copy of the entry that records that the batch's options could not be restored."""
         unrestored = {node_id: frozenset(options) for node_id, options in batch.known_options.items()}
         return replace(self, unrestored={**self.unrestored, **unrestored})
 
 
 @dataclass(frozen=True)
 class RolloutJournal:
-    """Stores an environment's entry in the state database. Only the holder of the rollout lock may save it."""
+    """Stores an environment's rollout journal in the state database. Saving requires the rollout lock."""
 
     database: Database
     environment_id: int
@@ -113,16 +126,22 @@ class RolloutJournal:
         return self.database.read(lambda connection: self._decode(connection.scalar(self._query)))
 
     def find_own_transaction(self) -> tuple[int, list[str]] | None:
-        """Return what the tracker must know about an open batch in Fuel. See ``FindOwnTransaction``."""
-        request = self.load().open_transaction
-        return (request.previous_id, request.batch.node_ids) if request else None
+        """Return the previous transaction ID and the node IDs of an unfinished batch that runs Fuel tasks.
+
+        Returns None if there is no such batch. The tracker uses this method as its ``FindBatchTransaction`` callback.
+        """
+        open_batch = self.load().open_transaction
+        return (open_batch.previous_id, open_batch.batch.node_ids) if open_batch else None
 
     def save(self, entry: JournalEntry) -> None:
         """Replace the entry."""
         self.database.write(lambda connection: self._store(connection, entry))
 
     def replace_stopped(self, entry: JournalEntry, stopped_services: Mapping[str, frozenset[str]]) -> None:
-        """Store other ``stopped_services``, unless the entry has changed since it was loaded. This needs no lock."""
+        """Update ``stopped_services``, unless the journal has changed since ``entry`` was loaded.
+
+        This method does not require the rollout lock.
+        """
 
         def compare_and_store(connection: sa.Connection) -> None:
             if self._decode(connection.scalar(self._query.with_for_update())) == entry:
@@ -142,11 +161,12 @@ class RolloutJournal:
             entry = msgspec.json.decode(body, type=JournalEntry)
         except msgspec.DecodeError:
             raise DamagedStateError(
-                f"the journal of the last rollout of environment {self.environment_id} is damaged",
-                hint=f"restore a backup, or delete its row from the table {ROLLOUTS.name} of the state database",
+                f"the rollout journal of environment {self.environment_id} is damaged",
+                hint=f"restore a backup, or delete this environment's row from the table {ROLLOUTS.name} of the"
+                " state database",
             ) from None
-        # Up to 0.1.1, a batch could name the only tasks to run. Without its ID, such a transaction is still followed
-        # and its nodes are checked, but it deploys no key.
+        # Up to version 0.1.1, a batch could be limited to specific tasks. Drop the transaction ID of such a batch. The
+        # transaction is then still monitored and its nodes are checked, but no key is marked as deployed.
         if entry.open_batch and msgspec.json.decode(body)["open_batch"]["batch"].get("tasks") is not None:
             return replace(entry, open_batch=replace(entry.open_batch, id=None))
         return entry

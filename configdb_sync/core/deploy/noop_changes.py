@@ -1,7 +1,7 @@
-"""Extract what Puppet would change from the messages of a noop run, without secrets (U34). This module does no I/O.
+"""Extract the predicted changes from the messages of a Puppet noop run, with secrets masked (U34).
 
-The messages quote any value that a manifest manages, including secrets that are in no Hiera file. So nothing is shown
-unless it is known to be harmless.
+The messages can quote any value that a manifest manages, including secrets that do not appear in a Hiera file. Every
+value is therefore masked unless it is known to be harmless. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def extract_changes(messages: Iterable[tuple[str, str]], masker: Masker) -> Iter
             continue
         match = _PROPERTY.search(source[-_MAX_SOURCE_LENGTH:])
         resource_type, title, name = match.groups() if match else ("Resource", source, "property")
-        # The title of a File has slashes too, but only that of an option starts with a section.
+        # Both file paths and option titles contain slashes, but an option title starts with a section name.
         parent_key = () if title.startswith("/") else (CONFIGURATION_KEY, resource_type)
         is_secret = not match or is_secret_path([*parent_key, title, name])
         yield PropertyChange(
@@ -54,7 +54,7 @@ def extract_changes(messages: Iterable[tuple[str, str]], masker: Masker) -> Iter
 
 
 def _mask_title(title: str, masker: Masker) -> str:
-    """Mask a title unless it is a name or a path. That of an ``Exec`` may be a command with a password."""
+    """Mask a resource title unless it is a plain name or path. An ``Exec`` title may contain a password."""
     if _PLAIN_TITLE.fullmatch(title) and not any(map(is_generated_word, re.split(r"[/:@]", title))):
         return str(masker.mask((), title))
     return masker.format_placeholder(title)

@@ -1,4 +1,4 @@
-"""The plan of a rollout, and what it is made from (U34, U37). ``prepare`` builds it."""
+"""Data classes for a rollout plan and its inputs (U34, U37). The ``prepare`` package builds the plan."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import WantedOption
+from configdb_sync.core.overrides.desired_options import DesiredOption
 from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_known_option
 from configdb_sync.core.sync.diff import LeafChange
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class BatchSize(NamedTuple):
-    """The size of the batches that follow the first nodes, as a number or as a percentage of the nodes."""
+    """The size of the batches after the canary nodes, as a node count or a percentage."""
 
     number: int
     is_percentage: bool
@@ -50,13 +50,13 @@ class Admission(Enum):
 
     NONE = auto()
     UNFINISHED = auto()
-    """Those that have not failed, or have been corrected since."""
+    """Include the blocked changes that have not failed, or that were corrected after failing."""
     ALL = auto()
 
 
 @dataclass(frozen=True)
 class PlanOptions:
-    """How to deploy. See ``Environment.plan_rollout``."""
+    """The options that control rollout planning. See ``Environment.plan_rollout``."""
 
     batch_size: BatchSize
     is_noop: bool = False
@@ -66,14 +66,14 @@ class PlanOptions:
 
     @property
     def admission(self) -> Admission:
-        """The blocked changes to deploy. A noop run checks nothing, so it must not bring any of them to a node."""
+        """Which blocked changes to deploy. A noop run excludes them all, because it performs no health checks."""
         if self.is_noop:
             return Admission.NONE
         return Admission.ALL if self.is_retry else Admission.UNFINISHED
 
     @property
     def allows_direct(self) -> bool:
-        """Whether a node may run no task at all. It is false if the operator has asked for tasks."""
+        """Whether options may be written without running Fuel tasks. False with ``--redeploy`` or ``--noop``."""
         return not (self.is_redeployment or self.is_noop)
 
 
@@ -82,16 +82,16 @@ class ChangedKey:
     """A key whose override was set, changed or removed on a node since its last deployment.
 
     Attributes:
-        key: The key, with secrets masked.
-        path, digest: The key and its override, as in ``KeyDeployment``.
-        readers: The tasks that may read it, or None without manifests. They only explain the plan.
-        is_removed: Its override was removed or has expired.
-        is_pending: The change has not been synced yet.
-        was_read: Fuel's tasks have had this override before, although no rollout has confirmed it.
-        was_deployed: This is what the node last had deployed, before a change that has been taken back.
-        is_in_use: The daemons of a healthy node were seen to run with its options already.
-        options: The service options under the key.
-        dropped_options: The service options to take out of the services' files.
+        key: The key for display, with secrets masked.
+        path, digest: The unmasked key and the digest of its override, as in ``KeyDeployment``.
+        readers: The Fuel tasks that may read the key, for information only. None if the manifests are not available.
+        is_removed: Whether the override was removed or has expired.
+        is_pending: Whether the change still needs to be synced.
+        was_read: Whether Fuel tasks have already run with this override, although no rollout has verified it.
+        was_deployed: Whether this value is the last deployed one, which means that a later change was reverted.
+        is_in_use: Whether the node is healthy and its daemons already run with the key's options.
+        options: The service options that the key sets.
+        dropped_options: The service options to remove from the configuration files.
     """
 
     key: KeyPath
@@ -108,49 +108,57 @@ class ChangedKey:
 
     @property
     def effect(self) -> tuple[object, ...]:
-        """What deploying the key does. It is the same before and after the sync, unless that finds something new."""
+        """A comparable summary of the change. A sync alters it only if the sync discovers a further change."""
         return self.path, self.digest, self.dropped_options
 
     @property
     def released_options(self) -> frozenset[ServiceOption]:
-        """The service options that it no longer overrides."""
+        """The service options that this key no longer overrides."""
         return self.dropped_options | self.options if self.is_removed else self.dropped_options
 
     @property
     def known_options(self) -> frozenset[ServiceOption]:
-        """The options that change with the key, as far as they are in one of the ``OPTION_FILES``."""
+        """The changed options that belong to a known configuration file (see ``OPTION_FILES``)."""
         return frozenset(filter(is_known_option, self.options | self.dropped_options))
 
     @property
     def option_types(self) -> frozenset[str]:
-        """The resource types of the options in configuration files that change with the key."""
+        """The Puppet resource types of the changed options, such as ``nova_config``."""
         return frozenset(
             option.resource_type for option in self.options | self.dropped_options if is_file_option(option)
         )
 
 
 ValueKind: TypeAlias = Literal["value", "default", "absent", "unknown", "fuel"]
-"""An option without a line has its service's ``default``. ``fuel`` stands for whatever Fuel's tasks will write."""
+"""The kind of value that a plan shows.
+
+``default`` is the service's default for an option that is not set in its file. ``fuel`` means that Fuel tasks will
+determine the value.
+"""
 
 
 @dataclass(frozen=True)
 class ShownValue:
-    """One side of a change. ``value`` is masked, and is ``ABSENT`` unless the kind is "value" or "default"."""
+    """The old or new value of a planned change.
+
+    ``value`` has its secrets masked. It is ``ABSENT`` unless ``kind`` is "value" or "default".
+    """
 
     kind: ValueKind
     value: JsonOrAbsent = field(default=ABSENT, repr=False)
 
     @classmethod
     def build(cls, value: JsonOrAbsent) -> ShownValue:
-        """Return a value that is known, or known to be missing."""
+        """Wrap a known value. ``ABSENT`` produces the kind "absent"."""
         return cls("absent" if value is ABSENT else "value", value)
 
 
 @dataclass(frozen=True)
 class PlannedValue:
-    """What a node runs for one leaf or service ``option``, and what it will run (U40). It is never stored.
+    """The current and the planned value of a single key or service option on a node (U40). It is never stored.
 
-    ``cause`` is the ``ChangedKey.key`` that the leaf's ``key`` belongs to. Both have their secrets masked.
+    ``cause`` is the overridden key that contains ``key``. For example, an override of ``rabbit`` can cause a change of
+    ``rabbit.user``. Secrets are masked in both keys.
     """
 
     key: KeyPath
@@ -165,13 +173,13 @@ class PlannedValue:
         return self.before.kind == self.after.kind and is_json_equal(self.before.value, self.after.value)
 
 
-class HandEdit(NamedTuple):
-    """A change that was made to a Hiera file on a node since its last sync (U42).
+class ManualEdit(NamedTuple):
+    """A manual edit of a Hiera file, made since the node's last sync (U42).
 
     Attributes:
-        file: The path below ``/etc/hiera``.
-        change: The key and its values, with secrets masked.
-        is_discarded: The key is overridden, so a sync undoes the edit instead of accepting it.
+        file: The path relative to ``/etc/hiera``.
+        change: The key with its old and new values. Secrets are masked.
+        is_discarded: Whether a sync will undo the edit because the key is overridden.
     """
 
     file: str
@@ -180,20 +188,20 @@ class HandEdit(NamedTuple):
 
 
 class SecretDigests(NamedTuple):
-    """The digests of a secret on one node: of Fuel's values, and of the values with the overrides."""
+    """The digests of a secret on one node, without overrides (``own``) and with overrides (``effective``)."""
 
     own: frozenset[str]
     effective: frozenset[str]
 
 
 class NodeCondition(NamedTuple):
-    """A node's status in Fuel and in the journal.
+    """A node's status according to Fuel and the rollout journal.
 
     Attributes:
-        obstacle: Why no task may run on it, if there is a reason.
-        has_failed: Its last deployment failed, or has left something down.
-        down: The health items that a rollout has left down.
-        has_unchecked_lines: Its files may have the options of a batch that is open, or could not be rolled back.
+        obstacle: The reason why the node cannot be deployed, or None.
+        has_failed: Whether the node's last deployment failed or left a service down.
+        down: The health items that an earlier rollout left down.
+        has_unchecked_lines: Whether the files may contain options from an unfinished batch or a failed rollback.
     """
 
     obstacle: str | None = None
@@ -205,28 +213,30 @@ class NodeCondition(NamedTuple):
 
 @dataclass(frozen=True)
 class NodeChanges:
-    """Everything about one node that a plan depends on.
+    """All information about one node that is needed to plan a rollout.
 
     Attributes:
-        secrets: The secrets that have changed on any node, and that a task of this node may read.
-        is_pending: A sync may change an overridden key, even if ``keys`` is empty.
-        warnings: Why some of its overrides have no effect.
-        changed_names: The single keys and options that change, with secrets masked. A rule on a mapping has several.
-        wanted_options: What the overrides want in the services' files, for the options under ``keys``.
-        reverted_options: What Fuel's own ``configuration`` has for those that are no longer overridden.
-        kept_options, untouched_options: The released options that can go back without Fuel's tasks (U40). The node has
-            a copy of the former's original lines. The latter still have theirs.
-        restarts: The daemons that will restart to read the options, or None if that is unknown.
-        direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct_or_tasks``.
-        data_obstacle: Why those tasks may not write them either.
-        unused_options: Those options whose file the node has, but which no running daemon uses.
-        idle_agents: The daemons in ``restarts`` that host no router or network, and so cannot show that they work.
-        failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.
-        has_failed_value_in_files: It needs a sync to lose one of them.
-        values: The old and new values of ``keys``, if they were asked for.
-        missing_types: The resource types of the services that it lacks.
-        awaits_agent_tasks: A rollout has changed ``neutron.conf`` since the tasks of Neutron's agents last ran.
-        edits: The hand edits that the rollout has found on it so far.
+        secrets: The secrets that have changed on any node and that a task on this node may read.
+        is_pending: Whether a sync may change an overridden key. This can be true even if ``keys`` is empty.
+        warnings: Messages about overrides that have no effect on the node.
+        changed_names: The names of the individual keys and options that change, with secrets masked. A rule on a
+            mapping can contribute several names.
+        desired_options: The desired values of the service options under ``keys``.
+        reverted_options: The values from Fuel's ``configuration`` key for options that are no longer overridden.
+        kept_options: Formerly overridden options that can be restored from a backup without Fuel tasks (U40).
+        untouched_options: Formerly overridden options whose original values are still in the file.
+        restarts: The daemons that will restart to read the options, or None if unknown.
+        direct_obstacle: The reason why the changes require Fuel tasks, or None. See ``direct_or_tasks``.
+        data_obstacle: The reason why even Fuel tasks may fail to write the options, or None.
+        unused_options: The changed options whose file exists on the node, but which no running daemon uses.
+        idle_agents: The Neutron agents in ``restarts`` that cannot be checked because they host no router or network.
+        failures: The failed override values that apply to the node, excluding values that it already runs with.
+            ``keys`` includes them only during a retry.
+        has_failed_value_in_files: Whether a sync is needed to remove a failed value from the Hiera files.
+        values: The old and new values of ``keys``, if requested.
+        missing_types: The resource types of the services that are not installed on the node.
+        awaits_agent_tasks: Whether a rollout has changed ``neutron.conf`` since Fuel's Neutron agent tasks last ran.
+        edits: The manual edits that the rollout has found on the node so far.
     """
 
     node: Node
@@ -236,7 +246,7 @@ class NodeChanges:
     is_pending: bool = False
     warnings: tuple[str, ...] = ()
     changed_names: tuple[str, ...] = ()
-    wanted_options: Mapping[ServiceOption, WantedOption] = field(default_factory=dict, repr=False)
+    desired_options: Mapping[ServiceOption, DesiredOption] = field(default_factory=dict, repr=False)
     reverted_options: Mapping[ServiceOption, OptionTexts] = field(default_factory=dict, repr=False)
     kept_options: frozenset[ServiceOption] = frozenset()
     untouched_options: frozenset[ServiceOption] = frozenset()
@@ -250,22 +260,22 @@ class NodeChanges:
     values: tuple[PlannedValue, ...] = ()
     missing_types: frozenset[str] = frozenset()
     awaits_agent_tasks: bool = False
-    edits: tuple[HandEdit, ...] = ()
+    edits: tuple[ManualEdit, ...] = ()
 
     @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:
-        """The lines that the services' files must have once the node is deployed."""
-        return {**self.reverted_options, **{option: wanted.texts for option, wanted in self.wanted_options.items()}}
+        """The option values that the configuration files must contain after the node is deployed."""
+        return {**self.reverted_options, **{option: desired.texts for option, desired in self.desired_options.items()}}
 
 
 @dataclass(frozen=True)
 class Batch:
-    """The nodes that are deployed at once.
+    """A group of nodes that are deployed together.
 
     Attributes:
         keys: The changed keys by node ID.
-        is_control_plane: The nodes are controllers, or have one of their tags.
-        is_direct: It runs no task. Its options are written to the services' files directly (U38).
+        is_control_plane: Whether the nodes are controllers or have a controller tag, such as ``database``.
+        is_direct: Whether the batch writes options directly to the configuration files, without Fuel tasks (U38).
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
@@ -273,17 +283,17 @@ class Batch:
     is_direct: bool = False
 
     def select(self, node_ids: Collection[str]) -> Batch:
-        """Return the batch with only those of its nodes that are in ``node_ids``."""
+        """Return a copy of the batch that is limited to the nodes in ``node_ids``."""
         return replace(self, keys={node_id: self.keys[node_id] for node_id in self.node_ids if node_id in node_ids})
 
     @property
     def options(self) -> dict[str, set[ServiceOption]]:
-        """The service options under the keys, by node ID."""
+        """The service options that the changed keys set, by node ID."""
         return {node_id: {option for key in keys for option in key.options} for node_id, keys in self.keys.items()}
 
     @property
     def known_options(self) -> dict[str, set[ServiceOption]]:
-        """The keys' ``known_options``, by node ID."""
+        """The changed options that belong to a known configuration file, by node ID."""
         return {node_id: {name for key in keys for name in key.known_options} for node_id, keys in self.keys.items()}
 
     @property
@@ -294,26 +304,29 @@ class Batch:
 
 @dataclass(frozen=True)
 class RolloutPlan(NoTruthValue):
-    """What ``deploy`` would do.
+    """The actions that ``deploy`` would take.
 
     Attributes:
-        batches: In order. A sync of its nodes precedes each.
-        left_out: The selected nodes that need a deployment or a sync but cannot get all of it, each with the reason.
-        postponed_ids: The nodes that need a deployment, but were not selected.
-        pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
-        is_deployed_known: False without Nailgun. The plan may then list nodes that Fuel has deployed.
-        members: The clustered roles of all nodes that have one, by node ID. See ``clusters``.
-        together_reasons: By node ID, why a member of a cluster shares its batch with others.
-        errors: Why the plan must not be carried out.
-        task_reasons: By node ID, why a node on which an option is set runs Fuel's tasks.
-        listed_options: The options that get several values, each with one of its nodes.
-        failures: The failed values that the selected nodes lack (U39). They are deployed only if ``is_retry``.
-        repair_ids: The planned nodes that have failed, and any that were selected together with one, as in a way back.
-        restarts: The daemons that restart to read changed options, by ID of the nodes that could be asked (U40).
-        interruptions: What the cloud's users may notice, even if all goes well. ``warnings`` has everything else.
-        settled: The keys that need no batch, because the daemons already run with their options (U40).
-        values: The old and new values, by ID of the nodes in the batches (U40).
-        edits: The hand edits that its syncs will find, by ID of the nodes that have any (U42).
+        batches: The batches in execution order. The nodes of each batch are synced before it runs.
+        left_out: The reason why a selected node cannot be fully deployed or synced, by node ID.
+        postponed_ids: The nodes that need a deployment but were not selected.
+        pending_ids: The selected nodes that need a sync, whether or not they are in a batch. Excludes ``left_out``.
+        is_deployed_known: False if Nailgun is not used. The plan may then list nodes that Fuel has already deployed.
+        members: The clustered roles of every cluster member, by node ID. See ``clusters``.
+        together_reasons: The reason why a cluster member shares its batch with other members, by node ID.
+        errors: The reasons why the plan must not be executed.
+        task_reasons: The reason why a node with changed service options must run Fuel tasks, by node ID.
+        listed_options: Maps each multi-valued option to the ID of one node on which it is set.
+        failures: The failed values that are blocked on the selected nodes (U39). Only a retry deploys them.
+        repair_ids: The planned nodes whose last deployment failed. If a failed node was selected explicitly, as during
+            a revert, all other planned nodes are included too.
+        restarts: The daemons that will restart to read changed options, by node ID (U40). Nodes that could not be
+            queried are omitted.
+        interruptions: Warnings about effects that cloud users may notice even if the rollout succeeds.
+        warnings: All other warnings.
+        settled: The keys that do not need a batch, because the daemons already run with their values (U40).
+        values: The old and new values for the nodes in the batches, by node ID (U40).
+        edits: The manual edits that the rollout's syncs will find, by node ID (U42).
     """
 
     _truth_hint = "`batches` or `errors`"
@@ -338,11 +351,11 @@ class RolloutPlan(NoTruthValue):
     interruptions: tuple[str, ...] = ()
     settled: Batch = field(default_factory=lambda: Batch({}))
     values: Mapping[str, tuple[PlannedValue, ...]] = field(default_factory=dict)
-    edits: Mapping[str, tuple[HandEdit, ...]] = field(default_factory=dict)
+    edits: Mapping[str, tuple[ManualEdit, ...]] = field(default_factory=dict)
 
     @property
     def runs_tasks(self) -> bool:
-        """Whether any batch is a transaction in Fuel."""
+        """Whether any batch runs Fuel tasks."""
         return not all(batch.is_direct for batch in self.batches)
 
     @property
@@ -353,11 +366,14 @@ class RolloutPlan(NoTruthValue):
 
     @property
     def first_ids(self) -> set[str]:
-        """The nodes that are synced first: those of the first batch, and those that need nothing but a sync."""
+        """The nodes to sync first: the nodes in the first batch, and the nodes that only need a sync."""
         return {*(self.batches[0].keys if self.batches else ()), *(self.pending_ids - self.keys.keys())}
 
     def exceeds(self, confirmed: RolloutPlan) -> bool:
-        """Return whether this plan has a change, an edit, a kind of batch or a caveat that a confirmed one lacks."""
+        """Return whether this plan goes beyond the ``confirmed`` plan.
+
+        This is the case if it adds a change, a manual edit or a warning, or deploys a node by a different method.
+        """
         new_caveats = {*self.interruptions, *self.warnings} - {*confirmed.interruptions, *confirmed.warnings}
         return bool(new_caveats or self._list_effects() - confirmed._list_effects())
 

@@ -1,4 +1,4 @@
-"""The outcome of a rollout, and the errors and exit code that follow from it (U34). This module does no I/O."""
+"""The result of a rollout, including its errors and exit code (U34). This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class RolloutFailedError(ConfigDBSyncError):
 
 
 class ServiceStoppedError(RolloutFailedError):
-    """Something that was healthy before a batch is not healthy after it."""
+    """A service that was healthy before a batch is unhealthy after it."""
 
 
 class DegradedClusterError(UnsafeError):
@@ -44,7 +44,10 @@ class DegradedClusterError(UnsafeError):
 
 
 def unwrap_results(results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
-    """Return the nodes' results of an action such as "list the services", or raise ``RolloutFailedError``."""
+    """Return the results by node ID, or raise ``RolloutFailedError`` if any node failed.
+
+    ``action`` describes the operation for the error message, for example "list the services".
+    """
     values = {}
     for node_id, result in results.items():
         if isinstance(result, NodeError):
@@ -62,10 +65,11 @@ def build_node_error(node_id: str, action: str, cause: NodeError) -> RolloutFail
 
 @dataclass(frozen=True)
 class TaskResult:
-    """One task on one node, or on ``master``.
+    """The result of one Fuel task on one node, or on ``master``.
 
-    After a noop run, ``out_of_sync`` counts the resources that Puppet would change (None if it sent no report), and
-    ``changes`` lists those that it described, masked.
+    Attributes:
+        out_of_sync: After a noop run, the number of resources that Puppet would change. None if Puppet sent no report.
+        changes: After a noop run, the changes that Puppet described, with secrets masked.
     """
 
     node: str
@@ -77,15 +81,15 @@ class TaskResult:
 
 @dataclass(frozen=True)
 class TransactionResult:
-    """A transaction of ``deploy``, finished or not.
+    """The state of a running or finished Nailgun transaction that ``deploy`` started.
 
     Attributes:
-        status: Nailgun's: ``pending``, ``running``, ``ready`` or ``error``.
-        tasks: Empty until it has ended. Those that Fuel has skipped are not listed.
-        message: Nailgun's explanation of an error, masked.
-        progress: In percent.
-        is_resumed: An earlier call started it.
-        is_stopped: Someone has stopped it in Fuel.
+        status: The status in Nailgun: ``pending``, ``running``, ``ready`` or ``error``.
+        tasks: The task results, excluding skipped tasks. Empty until the transaction has finished.
+        message: Nailgun's error message, with secrets masked.
+        progress: The progress in percent.
+        is_resumed: Whether an earlier rollout started the transaction.
+        is_stopped: Whether a user stopped the transaction in Fuel.
     """
 
     id: int
@@ -99,11 +103,11 @@ class TransactionResult:
 
     @property
     def is_running(self) -> bool:
-        """Whether it has not ended yet."""
+        """Whether the transaction has not finished yet."""
         return self.status not in FINAL_STATUSES
 
     def group_nodes(self, *statuses: TaskStatus) -> dict[str, list[str]]:
-        """Return, by task, the nodes on which it has one of these statuses."""
+        """Map each task name to the nodes on which the task has one of the given statuses."""
         node_ids_by_task = defaultdict(list)
         for result in self.tasks:
             if result.status in statuses:
@@ -111,9 +115,9 @@ class TransactionResult:
         return dict(node_ids_by_task)
 
     def find_failed_tasks(self, offline_ids: Collection[str] = ()) -> dict[str, str]:
-        """Return, by node ID, a failed task that counts against the change (U39).
+        """Return, by node ID, the name of a task whose failure is attributed to the deployed change (U39).
 
-        A stop in Fuel, a node that has gone offline and a failure on the master say nothing about the change.
+        Failures on the master or on offline nodes are excluded, as are failures in a transaction that a user stopped.
         """
         if self.is_stopped or self.is_noop:
             return {}
@@ -121,13 +125,13 @@ class TransactionResult:
         return {result.node: result.task for result in failed if result.node not in {MASTER_UID, *offline_ids}}
 
     def find_failures(self, offline_ids: Collection[str] = ()) -> Iterator[RolloutFailedError]:
-        """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``.
+        """Yield the errors of a finished transaction, which may have failed even if its status is ``ready``.
 
-        One cause leaves many rows of the history unfinished, so only the cause is named. ``offline_ids`` are the nodes
-        that Nailgun now lists as offline.
+        One failure leaves many other tasks unfinished, so only the root cause is reported. ``offline_ids`` are the
+        nodes that Nailgun currently lists as offline.
         """
         if self.is_stopped:
-            yield RolloutFailedError(f"transaction {self.id} was stopped in Fuel", hint=f"to go on, {RETRY_HINT}")
+            yield RolloutFailedError(f"transaction {self.id} was stopped in Fuel", hint=f"to continue, {RETRY_HINT}")
             return
         failed_tasks = self.group_nodes(TaskStatus.ERROR)
         next_step = FAILURE_HINT if self.find_failed_tasks(offline_ids) else RETRY_HINT
@@ -173,12 +177,13 @@ def _format_location(node_ids: list[str]) -> str:
 def build_task_results(
     batch: Batch, runs: Iterable[TaskRun], masker: Masker, *, is_noop: bool
 ) -> tuple[TaskResult, ...]:
-    """Return the result of each task of a batch, from the history. One that had to run but did not is ``missing``."""
+    """Build a batch's task results from Nailgun's history. A required task that did not run is ``missing``."""
     runs_by_task = {(run.node, run.task): run for run in runs}
     started = [key for key, run in runs_by_task.items() if run.status != TaskStatus.SKIPPED]
     started_ids = {node_id for node_id, _ in started}
-    # Fuel skips a task whose service is switched off. But without these, the other tasks would not see the overrides.
-    # Nailgun drops an offline node from the transaction without a word, so a node without any run lacks them too.
+    # Skipped tasks are normal, for example when a service is disabled. The tasks below are required, however, because
+    # other tasks would not see the overrides without them. Nailgun silently drops offline nodes from a transaction, so
+    # a node without any task run is reported too.
     required = [
         (node_id, GLOBALS_TASK)
         for node_id in batch.node_ids
@@ -203,7 +208,7 @@ def _build_task_result(node_task: tuple[str, str], run: TaskRun | None, masker: 
 
 
 def mask_message(message: str, masker: Masker) -> str:
-    """Return an error message from Nailgun, which may quote deployment data, with each secret word masked."""
+    """Mask the secrets in a Nailgun error message, which may quote deployment data."""
     words = (str(masker.mask((), word)) for word in message.split())
     return str(masker.mask((), " ".join(words)))
 
@@ -213,22 +218,22 @@ class RolloutReport(NoTruthValue):
     """The outcome of ``deploy``.
 
     Attributes:
-        plan: The last plan that was offered for confirmation, or the one without batches.
-        syncs: The reports of its syncs, in order.
-        errors: What stopped it.
-        deployed_ids: The nodes that now have all their changes, and on which no service has stopped.
-        undeployed: The keys that are not deployed on the nodes whose batch began, by node ID, with secrets masked.
-        notes: What was done to the nodes' services, and what could not be checked.
-        has_unchecked: Some of the notes are of the second kind.
-        is_declined: The plan was not confirmed.
-        checked: The checks that the nodes have passed.
-        not_checked: What is beyond those checks.
-        way_back: How to revert it, if it has stopped halfway.
-        rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
-        still_open: The batch that it leaves unfinished, and what it or an earlier one has left down (U39).
-        has_started: It has worked on some nodes, if only to finish an earlier rollout.
-        failures: The failed values of this rollout, and those that it has retried without success (U39).
-        unfinished_keys: The keys whose change has not failed, but stays blocked until a rollout succeeds (U39).
+        plan: The last plan that was offered for confirmation, or an empty plan if there was nothing to deploy.
+        syncs: The sync reports, in order.
+        errors: The errors that stopped the rollout.
+        deployed_ids: The nodes on which all changes were deployed and no service went down.
+        undeployed: The keys that remain undeployed although their batch started, by node ID, with secrets masked.
+        notes: Messages about actions taken on services, and about checks that could not be performed.
+        has_unchecked: Whether any check could not be performed.
+        is_declined: Whether the operator declined the plan.
+        checked: The checks that the nodes passed.
+        not_checked: Possible problems that the checks do not cover.
+        way_back: Instructions for reverting the change, if the rollout stopped partway.
+        rolled_back_ids: The nodes whose service options were rolled back and that are healthy again (U38).
+        still_open: Messages about an unfinished batch, and about services that any rollout left down (U39).
+        has_started: Whether any node was processed, even if only to finish an earlier rollout.
+        failures: The values that failed in this rollout, including unsuccessful retries (U39).
+        unfinished_keys: The keys whose changes did not fail, but remain blocked until a rollout succeeds (U39).
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"
@@ -253,12 +258,12 @@ class RolloutReport(NoTruthValue):
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
-        """The distinct failures of the syncs, and then the ``errors``."""
+        """The sync failures without duplicates, followed by ``errors``."""
         return (*{str(problem): problem for sync in self.syncs for problem in sync.failures}.values(), *self.errors)
 
     @property
     def stopped_values(self) -> list[FailedValue]:
-        """The failed values that are kept from some node now, including those of earlier rollouts."""
+        """The failed values that are currently blocked on any node, including failures from earlier rollouts."""
         earlier = () if self.plan.is_retry else self.plan.failures
         return list(dict.fromkeys([*earlier, *self.failures]))
 
@@ -270,7 +275,7 @@ class RolloutReport(NoTruthValue):
 
     @property
     def exit_code(self) -> ExitCode:
-        """``OK`` only if everything that was asked for has been done."""
+        """The exit code, which is ``OK`` only if all requested work was completed."""
         failure_codes = [*(sync.outcome for sync in self.syncs if sync.failures), *map(get_exit_code, self.errors)]
         if failure_codes:
             return failure_codes[0]

@@ -1,9 +1,10 @@
-"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34, U37, U38).
+"""The control flow of a rollout (U34, U37, U38, U40, U42).
 
-A batch is either a transaction in Fuel (``task_batches``), or only writes service options (``direct_batches``).
+A rollout finishes any interrupted batch, builds a plan and asks for confirmation. It then syncs, runs and checks each
+batch in turn. A batch either runs Fuel tasks (``task_batches``) or only writes service options (``direct_batches``).
 
-The change is blocked before the first batch, and each batch is admitted in its turn (``admission``). The journal has
-only the open batch. What remains to be done after an interruption follows from a new plan.
+The change is blocked before the first batch, and then unblocked batch by batch (``admission``). The journal records
+only the current batch. After an interruption, a new plan determines the remaining work.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_pee
 from configdb_sync.core.deploy.execute.admission import (
     admit_batch,
     begin_attempt,
-    block_untried,
+    block_failed_unverified,
     check_retry,
     end_attempt,
     remove_from_files,
@@ -35,19 +36,21 @@ from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, DegradedClusterError, RolloutFailedError, RolloutReport
 from configdb_sync.core.deploy.show.report_text import format_still_open
-from configdb_sync.core.deploy.show.revert_instructions import describe_way_back
+from configdb_sync.core.deploy.show.revert_instructions import format_revert_instructions
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
-from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker
+from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
 
 
 def run_rollout(rollout: Rollout) -> RolloutReport:
-    """Deploy until the first failure. An error is raised if nothing has been done yet, and reported otherwise.
+    """Run a rollout until it completes or a batch fails, and return its report.
 
-    Any exception, ``KeyboardInterrupt`` included, gets a note for each thing that is still open (U39).
+    An error is raised only if nothing has been changed yet. Later errors are added to the report. If an exception
+    propagates, including ``KeyboardInterrupt``, notes about any unfinished batch and stopped services are attached to
+    it (U39).
     """
     try:
         _deploy(rollout)
@@ -71,12 +74,12 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
             group_by_line(sorted(set(rollout.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0]))))
         ),
         not_checked=tuple(_list_blind_spots(rollout)),
-        way_back=_describe_way_back(rollout) if rollout.report.problems or rollout.report.undeployed else None,
+        way_back=_describe_revert(rollout) if rollout.report.problems or rollout.report.undeployed else None,
     )
 
 
 def _deploy(rollout: Rollout) -> None:
-    """Plan, refuse what is unsafe, and ask. Only then does the first sync change a node."""
+    """Plan, validate, confirm and run the rollout. The plan does not modify any node until it is confirmed."""
     _finish_earlier_rollout(rollout)
     plan = rollout.target.plan()
     rollout.report = replace(rollout.report, plan=plan)
@@ -91,16 +94,16 @@ def _deploy(rollout: Rollout) -> None:
         rollout.health.begin_watching([node_id for batch in plan.batches for node_id in batch.node_ids])
     _check_safe(rollout, plan, plan.batches)
     rollout.services.check_lists(plan.listed_options)
-    if not _ask(rollout, plan, saved_warnings):
+    if not _confirm_plan(rollout, plan, saved_warnings):
         return
     begin_attempt(rollout, plan)
-    # The later batches are synced in their turn, so that a failure leaves their files as they are.
+    # Sync each later batch only when it starts, so that its files remain unchanged if an earlier batch fails.
     first_ids = plan.first_ids
     unsynced_ids = rollout.sync_nodes(sorted(first_ids, key=natural_sort_key))
-    # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
+    # Plan again, because the sync may have uploaded new changes, such as a file that Fuel rewrote.
     plan = rollout.target.plan()
     has_grown = plan.exceeds(rollout.report.plan)
-    if has_grown and not _ask(rollout, plan, saved_warnings):
+    if has_grown and not _confirm_plan(rollout, plan, saved_warnings):
         return
     if has_grown or not plan.first_ids <= first_ids:
         begin_attempt(rollout, plan)
@@ -111,18 +114,18 @@ def _deploy(rollout: Rollout) -> None:
 
 
 def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
-    """Count the keys that need no batch as deployed on the nodes that have been synced (U40)."""
+    """On the synced nodes, mark keys as deployed if the daemons already run with their values."""
     plan = rollout.report.plan
     settled = plan.settled.select(synced_ids)
     if settled.keys:
-        rollout.tracker.record_settled(settled.keys)
+        rollout.tracker.record_already_deployed(settled.keys)
         rollout.target.refresh()
         finished = settled.select(settled.keys.keys() - plan.keys.keys() - plan.left_out.keys())
         rollout.set_outcome(finished, {}, deployed_ids=finished.keys)
 
 
 def _finish_earlier_rollout(rollout: Rollout) -> None:
-    """Finish an interrupted batch, and update the record of outages, so that the plan starts from the truth."""
+    """Finish any interrupted batch and recheck recorded outages, so that the new plan reflects the current state."""
     entry = rollout.transactions.journal.load()
     if entry.open_batch is not None:
         _finish(rollout, entry.open_batch, is_resumed=True)
@@ -131,32 +134,35 @@ def _finish_earlier_rollout(rollout: Rollout) -> None:
         is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
         rollout.target.refresh()
-    _check_untried_changes(rollout)
+    _check_unverified_changes(rollout)
 
 
-def _check_untried_changes(rollout: Rollout) -> None:
-    """Record the daemons that have died of a change which Fuel has deployed, so that the plan repairs them (U42)."""
-    untried, transactions = rollout.tracker.list_untried(), rollout.transactions
-    if not untried or transactions.is_deploying():
+def _check_unverified_changes(rollout: Rollout) -> None:
+    """Record daemons that crashed after Fuel deployed a change outside a rollout, so that the plan repairs them."""
+    unverified, transactions = rollout.tracker.list_unverified(), rollout.transactions
+    if not unverified or transactions.is_deploying():
         return
     conditions, selected_ids = transactions.find_conditions(), rollout.target.node_ids
     unchecked, checked = {}, {}
-    for node_id, change in untried.items():
+    for node_id, change in unverified.items():
         if node_id not in conditions or conditions[node_id].obstacle:
             continue
         if not change.is_checked:
             unchecked[node_id] = change
         elif selected_ids is None or node_id in selected_ids:
             checked[node_id] = change
-    checker = UntriedChecker(rollout.tracker, transactions.journal, rollout.health)
-    block_untried(checker, unchecked, rollout.target.change_attempts)
-    # A daemon that has passed the first check may have been stopped on purpose since, so nothing is blamed for it.
+    checker = UnverifiedChangeChecker(rollout.tracker, transactions.journal, rollout.health)
+    block_failed_unverified(checker, unchecked, rollout.target.change_attempts)
+    # A daemon that passed its first check may have been stopped on purpose since, so do not block any change for it.
     checker.record_outages(checked)
     rollout.target.refresh()
 
 
 def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection[str]) -> None:
-    """Run the confirmed batches until one fails. The first sync covered ``first_ids``, except ``unsynced_ids``."""
+    """Run the confirmed batches until one fails.
+
+    ``first_ids`` are the nodes included in the initial sync, and ``unsynced_ids`` are the nodes on which it failed.
+    """
     plan = rollout.report.plan
     for number, batch in enumerate(plan.batches, start=1):
         rollout.interruption.check()
@@ -169,21 +175,21 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
         if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
             raise RolloutFailedError(
                 f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
-                hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+                hint="see `configdb-sync plan` for the cause, or use `node` to select only the other nodes",
             )
         _record_settled_keys(rollout, batch.node_ids)
         _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
-        if rollout.report.errors or _is_trial_unfinished(rollout, batch, plan.batches[number:]):
+        if rollout.report.errors or _is_value_untested(rollout, batch, plan.batches[number:]):
             return
         if _is_canary(batch, plan.batches[number:]):
             _check_canary_stable(rollout, batch)
 
 
-def _is_trial_unfinished(rollout: Rollout, batch: Batch, later_batches: Sequence[Batch]) -> bool:
-    """Return whether a batch was to try a value for others, but a daemon has not read it.
+def _is_value_untested(rollout: Rollout, batch: Batch, later_batches: Sequence[Batch]) -> bool:
+    """Return whether a cluster member or canary failed to test a value because a daemon did not read it.
 
-    On the other members of a cluster, the value would wait for their next restart. After a canary, it would reach
-    several nodes at once.
+    The rollout must then stop. Otherwise, the untested value would take effect on the other cluster members at their
+    next restart, or would reach several nodes in one batch.
     """
     undeployed_ids = rollout.report.undeployed.keys() & batch.keys.keys()
     if undeployed_ids & rollout.report.plan.members.keys():
@@ -196,33 +202,33 @@ def _is_canary(batch: Batch, later_batches: Sequence[Batch]) -> bool:
 
 
 def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
-    """Raise ``RolloutFailedError`` if a reader of a canary's options keeps crashing, as it did before the batch."""
+    """Raise ``RolloutFailedError`` if a canary could not test its options because a daemon was already crashing."""
     ((node_id, keys),) = batch.keys.items()
     if programs := _list_readers(keys) & rollout.health.list_unstable_programs(node_id):
         raise RolloutFailedError(
-            f"node {node_id} could not try the change for the others, because {format_names(sorted(programs))} was"
+            f"node {node_id} could not test the change as a canary, because {format_names(sorted(programs))} was"
             " already unstable there",
-            hint=f"to have the next node try it, {RETRY_HINT}",
+            hint=f"to use the next node as the canary, {RETRY_HINT}",
         )
 
 
 def _list_readers(keys: Collection[ChangedKey]) -> set[str]:
-    """Return the programs that may use the options of some keys."""
+    """Return the programs that may use the service options set by the given keys."""
     options = {option for key in keys for option in key.known_options}
     return {program for option in options for program in list_affected_programs(*option)}
 
 
 def _explain_maintenance(rollout: Rollout, batch: Batch) -> None:
-    """Report the nodes of a finished batch that are not deployed, and on which Pacemaker may not restart a reader."""
+    """Add an error for each undeployed node on which Pacemaker maintenance mode prevents a required restart."""
     for node_id in batch.node_ids:
         programs = _list_readers(batch.keys[node_id]) & rollout.health.list_unmanaged_programs(node_id)
         if programs and node_id not in rollout.report.deployed_ids:
             rollout.add_errors(
                 RolloutFailedError(
-                    f"the rollout stops because Pacemaker is in maintenance mode on node {node_id}, or does not manage"
-                    f" these daemons, so they cannot be restarted: {format_names(sorted(programs))}",
-                    hint="`crm_mon -1` there shows what is unmanaged. When the maintenance of the cluster, the node or"
-                    f" the resource has ended, {RETRY_HINT}",
+                    "the rollout cannot restart these daemons, because Pacemaker is in maintenance mode on node"
+                    f" {node_id} or does not manage them: {format_names(sorted(programs))}",
+                    hint="run `crm_mon -1` on the node to list the unmanaged resources. When the maintenance of the"
+                    f" cluster, the node or the resource has ended, {RETRY_HINT}",
                 )
             )
 
@@ -244,9 +250,10 @@ def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -
 
 
 def _check_saved_changes(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -> SavedChanges:
-    """Return what these batches would get of the changes saved in Fuel. Raises ``UndeployedChangesError``.
+    """Return the changes saved in Fuel that these batches would also deploy. Raises ``UndeployedChangesError``.
 
-    One repair among them is enough. The others are refused only when it is their turn.
+    If any of the batches repairs a node, they are all treated as a repair here. Each batch is checked again
+    individually when it starts.
     """
     if all(batch.is_direct for batch in batches):
         return SavedChanges(plan.environment)
@@ -256,7 +263,7 @@ def _check_saved_changes(rollout: Rollout, plan: RolloutPlan, batches: Sequence[
     return saved
 
 
-def _ask(rollout: Rollout, plan: RolloutPlan, warnings: Sequence[str]) -> bool:
+def _confirm_plan(rollout: Rollout, plan: RolloutPlan, warnings: Sequence[str]) -> bool:
     rollout.interruption.check()
     plan = replace(plan, warnings=(*warnings, *plan.warnings))
     is_confirmed = rollout.confirm(plan)
@@ -265,26 +272,27 @@ def _ask(rollout: Rollout, plan: RolloutPlan, warnings: Sequence[str]) -> bool:
 
 
 def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
-    """Record a synced batch in the journal and, unless it is direct, have Nailgun start its tasks."""
-    # This takes a while, so the checks that precede the request come after it.
+    """Record a synced batch in the journal, and start its Fuel tasks if it needs any."""
+    # Taking the baseline is slow. Do it first, so that the checks below are still valid when the batch starts.
     expected = {} if noop else take_baseline(rollout, batch)
     rollout.interruption.check()
     rollout.check_lock()
     rollout.transactions.check_idle()
     saved = _check_saved_changes(rollout, rollout.report.plan, [batch])
-    rollout.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
+    # If the sync could not reach Nailgun, this refresh is needed to record that the sync preceded the transaction.
+    rollout.target.refresh()
     _check_unchanged(rollout, batch)
     if noop:
         return rollout.transactions.start(batch, expected, rollout.masker, noop=True)
     restore_leftovers(rollout, batch)
     if batch.is_direct:
         rollout.services.check_files(batch)
-        # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
+        # Back up the files before recording the batch, so that a resumed batch never backs up its own new values.
         rollout.services.save_options(batch, rollout.tracker.list_keys())
-        request = OpenBatch(batch, expected, is_noop=False, previous_id=rollout.transactions.find_last_id())
+        open_batch = OpenBatch(batch, expected, is_noop=False, previous_id=rollout.transactions.find_last_id())
         rollout.tracker.record_lines(batch.keys, OriginalLines.PRESERVED)
-        rollout.transactions.save(request)
-        return request
+        rollout.transactions.save(open_batch)
+        return open_batch
     if any(key.dropped_options for keys in batch.keys.values() for key in keys):
         rollout.set_outcome(batch, batch.keys)
         rollout.services.remove_options(batch)
@@ -298,7 +306,10 @@ def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
 
 
 def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
-    """Raise unless a batch is as it was confirmed. The plugin's stages would sync, and so deploy, any new rule."""
+    """Raise an error if a batch's changes differ from the confirmed plan.
+
+    The plugin's stages sync during the deployment, so a rule added after the confirmation would be deployed too.
+    """
     nodes = rollout.target.find_changes(batch.node_ids)
     for node_id in batch.node_ids:
         changes = nodes.get(node_id)
@@ -315,24 +326,24 @@ def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
         if new_edits := set(changes.edits).difference(rollout.report.plan.edits.get(node_id, ())):
             names = format_names(sorted(f"{format_key(edit.change.path)} in {edit.file}" for edit in new_edits))
             raise PlanChangedError(
-                f"node {node_id} has hand edits that the confirmed plan did not list: {names}",
+                f"node {node_id} has manual edits that the confirmed plan did not list: {names}",
                 hint=f"undo them with `configdb-sync node restore --node {node_id}`, or keep them; then {RETRY_HINT}",
             )
 
 
-def _finish(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
-    """Bring an open batch to its end. Each step can be repeated, so the next call starts over if one raises."""
-    rollout.begun_keys |= request.batch.keys
-    if not request.is_noop:
-        rollout.set_outcome(request.batch, request.batch.keys)
-    if not request.batch.is_direct:
-        finish_transaction(rollout, request, is_resumed=is_resumed)
+def _finish(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: bool) -> None:
+    """Complete a started batch. All steps are repeatable, so the next rollout can start over after an exception."""
+    rollout.begun_keys |= open_batch.batch.keys
+    if not open_batch.is_noop:
+        rollout.set_outcome(open_batch.batch, open_batch.batch.keys)
+    if not open_batch.batch.is_direct:
+        finish_transaction(rollout, open_batch, is_resumed=is_resumed)
     elif is_resumed:
-        resume_direct(rollout, request)
+        resume_direct(rollout, open_batch)
     else:
-        finish_direct(rollout, request)
-    if not request.is_noop:
-        _explain_maintenance(rollout, request.batch)
+        finish_direct(rollout, open_batch)
+    if not open_batch.is_noop:
+        _explain_maintenance(rollout, open_batch.batch)
 
 
 def _list_still_open(rollout: Rollout) -> Iterator[str]:
@@ -340,29 +351,29 @@ def _list_still_open(rollout: Rollout) -> Iterator[str]:
         entry = rollout.transactions.journal.load()
     except ConfigDBSyncError:
         if rollout.begun_keys:
-            yield f"possibly a batch, but the journal cannot be read; {RETRY_HINT}"
+            yield f"a batch may be unfinished, but the rollout journal cannot be read; {RETRY_HINT}"
         return
-    if request := entry.open_batch:
-        nodes = format_node_ids(request.batch.node_ids)
-        yield f"on {nodes}, {request.describe()}. To finish it, {RETRY_HINT} with the same options"
+    if open_batch := entry.open_batch:
+        nodes = format_node_ids(open_batch.batch.node_ids)
+        yield f"on {nodes}, {open_batch.describe()}. To finish it, {RETRY_HINT} with the same options"
     yield from group_by_line((node_id, describe_outage(items)) for node_id, items in entry.stopped_services.items())
 
 
 def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
-    """Yield what may be broken on the deployed nodes although they have passed."""
+    """Yield descriptions of possible problems that the health checks do not cover."""
     report = rollout.report
     roles = {role for node_id in report.deployed_ids for role in report.plan.members.get(node_id, ())}
     if storage_roles := sorted(roles.difference(CONTROL_PLANE.roles)):
         yield f"whether the replicas of {format_names(storage_roles)} have caught up"
     if report.deployed_ids and rollout.probe is None:
-        yield "whether real requests succeed; --check runs your own probe"
+        yield "whether real requests succeed; use --check to run your own test"
 
 
-def _describe_way_back(rollout: Rollout) -> str:
-    """Return how to revert the values that have begun to be deployed, also where they are still waiting."""
+def _describe_revert(rollout: Rollout) -> str:
+    """Return instructions for reverting the values that the rollout started to deploy, on all planned nodes."""
     causes: list[Change] = []
     entry = JournalEntry()
-    # The state or ConfigDB may be what has failed. The advice is then less specific.
+    # The state database or ConfigDB may be unavailable. In that case, give less specific instructions.
     with suppress(ConfigDBSyncError):
         entry = rollout.transactions.journal.load()
         causes = rollout.target.find_causes(_list_suspect_keys(rollout))
@@ -370,15 +381,17 @@ def _describe_way_back(rollout: Rollout) -> str:
     is_rolled_back = bool(report.rolled_back_ids) and not (
         entry.stopped_services or report.undeployed or report.deployed_ids
     )
-    arguments = list(_iter_way_back_arguments(rollout, entry))
-    return describe_way_back(causes, arguments, is_rolled_back=is_rolled_back, has_failed=bool(report.failures))
+    arguments = list(_iter_revert_arguments(rollout, entry))
+    return format_revert_instructions(
+        causes, arguments, is_rolled_back=is_rolled_back, has_failed=bool(report.failures)
+    )
 
 
 def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
-    """Return the node IDs and keys that have a value which the rollout has begun to deploy, or are waiting for it.
+    """Return the ``(node ID, key)`` pairs to revert, including nodes that the rollout has not reached yet.
 
-    A key whose override has changed again is left out. Its last change is then probably the correction, and to undo
-    that would bring the bad value back.
+    A key is omitted if its override has changed again. That later change is probably the correction, and undoing it
+    would restore the bad value.
     """
     planned_keys = rollout.report.plan.keys
     begun_effects = {key.effect for keys in (rollout.begun_keys or planned_keys).values() for key in keys}
@@ -392,7 +405,7 @@ def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
             return True
         if (node_id, key.path) in undeployed_digests:
             return undeployed_digests[node_id, key.path] == key.digest
-        # Nothing is left to deploy: either the node has passed with this value, or the former one has been set again.
+        # The key has no outstanding change: either this value was deployed, or the previous value was set again.
         return node_id in rollout.report.deployed_ids
 
     return [
@@ -403,8 +416,8 @@ def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
     ]
 
 
-def _iter_way_back_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[str]:
-    """Yield the arguments with which ``deploy`` is not refused, and cannot reach a node that is still untouched."""
+def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[str]:
+    """Yield the ``deploy`` arguments for a revert, which pass the safety checks and select only affected nodes."""
     plan, down = rollout.report.plan, entry.stopped_services
     if node_ids := sorted({*rollout.begun_keys, *down}, key=natural_sort_key):
         yield from ("--node", ",".join(node_ids))
@@ -414,7 +427,7 @@ def _iter_way_back_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[
     }
     if joint_clusters:
         yield from ("--together", ",".join(sorted(joint_clusters)))
-    # The operator's command may keep failing until the last node has gone back.
+    # The --check command may keep failing until the last node has been reverted.
     allowed_stops = set(rollout.health.allowed_stops)
     if any(
         PROBE_ITEM in items
@@ -435,11 +448,11 @@ def _iter_way_back_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[
 
 
 def _is_degraded(rollout: Rollout, down: Mapping[str, frozenset[str]]) -> bool:
-    """Return whether a member of a cluster may be refused its way back because of another one."""
+    """Return whether a revert may need ``--allow-degraded`` because another cluster member is unhealthy."""
     if any(isinstance(error, DegradedClusterError) for error in rollout.report.errors):
         return True
     members = rollout.report.plan.members
-    # The same fault on all broken members refuses none of them. A silent node counts as having everything down.
+    # Broken members block each other only if their faults differ. An unresponsive node has all its items marked down.
     if len({items for node_id, items in down.items() if node_id in members}) > 1:
         return True
     with suppress(ConfigDBSyncError):

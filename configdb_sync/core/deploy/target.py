@@ -1,4 +1,4 @@
-"""The nodes that a rollout was asked for, and the order of the steps that make their plan (U34)."""
+"""Run the planning steps for the nodes that were selected for a rollout (U34)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.plan import Admission, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.edited_files import HandEditFinder
+from configdb_sync.core.deploy.prepare.edited_files import ManualEditFinder
 from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import announce_starts
 from configdb_sync.core.deploy.show.revert_instructions import find_causes
@@ -24,35 +24,45 @@ from configdb_sync.core.overrides.view import OverrideView
 
 @dataclass(frozen=True)
 class RolloutSelection:
-    """The ``RolloutTarget`` of a request. ``node_ids`` is None for all nodes, and ``transactions`` without Nailgun."""
+    """Implements ``RolloutTarget`` for the nodes that the operator selected.
+
+    Attributes:
+        node_ids: The selected nodes, or None for all nodes.
+        transactions: Access to Nailgun transactions, or None if Nailgun is not used.
+    """
 
     node_ids: Collection[str] | None
     options: PlanOptions
     finder: ChangeFinder
     transactions: FuelTransactions | None
     option_check: PlanOptionCheck
-    edit_finder: HandEditFinder
+    edit_finder: ManualEditFinder
     open_view: Callable[[], AbstractContextManager[OverrideView]]
     change_attempts: Callable[[AttemptRequest], BlockedChanges]
     refresh: Callable[[], None]
 
     def preview(self) -> RolloutPlan:
-        """Return the plan of a dry run, with what would keep Fuel from running it now."""
-        plan = self.plan(with_stand_ins=True)
+        """Return the plan for a dry run, with warnings about anything that would prevent Fuel from running it now."""
+        plan = self.plan(use_representatives=True)
         if self.transactions is None:
             return replace(plan, is_deployed_known=False)
         return replace(plan, warnings=(*self.transactions.list_warnings(plan), *plan.warnings))
 
-    def plan(self, *, with_stand_ins: bool = False) -> RolloutPlan:
-        """Return what is left to deploy."""
-        nodes = self._find_changes(None, self.options.admission, with_values=True, with_stand_ins=with_stand_ins)
+    def plan(self, *, use_representatives: bool = False) -> RolloutPlan:
+        """Return a rollout plan for the changes that are not deployed yet."""
+        nodes = self._find_changes(
+            None, self.options.admission, with_values=True, use_representatives=use_representatives
+        )
         environment_id = self.finder.tracker.environment_id
         build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
         plan = self.option_check.plan(list(nodes.values()), build, self.options)
         return announce_starts(self.edit_finder.add_edits(plan), nodes, self.option_check.services)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
-        """Return what is left to deploy on some nodes, by node ID. A failed change counts only where it is admitted."""
+        """Return the undeployed changes of the given nodes, by node ID.
+
+        A previously failed change is included only for nodes on which it has been unblocked.
+        """
         nodes = self._find_changes(node_ids, replace(self.options, is_retry=False).admission)
         return {
             node_id: replace(self.option_check.hide_skipped_keys(changes), edits=self.edit_finder.get_edits(node_id))
@@ -75,7 +85,7 @@ class RolloutSelection:
             return {changes.node.id: changes for changes in nodes}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
-        """Return the changes of the overrides behind some pairs of node ID and key."""
+        """Return the history entries to undo in order to revert the given ``(node ID, key)`` pairs."""
         with self.open_view() as view:
             nodes = {node.id: node for node in view.inventory.nodes}
             node_keys = [(nodes[node_id], key) for node_id, key in keys if node_id in nodes]

@@ -46,8 +46,9 @@ def list_serving(fuel: FuelCloud) -> list[int]:
 
 
 def list_outages(fuel: FuelCloud, *options: str) -> list[str]:
-    output = fuel.cloud.cli("watch", *options, "--format", "table").out
-    return re.findall(r"down since a deployment: .*\S", output)
+    # The table format would truncate long service names.
+    output = fuel.cloud.cli("watch", *options, "--format", "json").out
+    return re.findall(r'down since a deployment: [^"]*', output)
 
 
 def set_online(fuel: FuelCloud, node_id: int, *, is_online: bool) -> None:

@@ -56,7 +56,7 @@ from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nodes.option_facts import OptionSurveyor
+from configdb_sync.fuel.nodes.option_facts import OptionInspector
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
@@ -295,8 +295,12 @@ class MemoryCloud:
         conditions = self.transactions.find_conditions()
         nodes = self.finder.find(self.view, conditions, admission=self.options.admission, with_values=True)
         services = self.bus.services
-        survey = partial(OptionSurveyor(services).survey, roles={node.id: node.roles for node in self._view.nodes})
-        self._option_check = PlanOptionCheck(survey, services, lambda: MASKER, Path(os.devnull), is_dry_run=True)
+        inspect_options = partial(
+            OptionInspector(services).inspect_options, roles={node.id: node.roles for node in self._view.nodes}
+        )
+        self._option_check = PlanOptionCheck(
+            inspect_options, services, lambda: MASKER, Path(os.devnull), is_dry_run=True
+        )
         build = partial(build_plan, ENVIRONMENT_ID, selected_ids=self.selected_ids, options=self.options)
         return self._option_check.plan(nodes, build, self.options)
 

@@ -14,7 +14,7 @@ from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_data_obstacle, find_release_obstacle
 from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.fuel.nodes.option_definitions import OptionDescription
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionQuestions, Survey
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from tests.core.deploy.memory_cloud import MASKER, OPTION, SECRET, SERVICE, TITLE, MemoryCloud
 
@@ -33,7 +33,7 @@ class TestChangeFinder:
         computes.override(key, value, "12")
         computes.selected_ids = {"1"}
         (warning,) = computes.plan().interruptions
-        assert "keeps another value on node 2" in warning
+        assert "will keep a different value on node 2" in warning
 
     @pytest.mark.parametrize("source", ["astute", "globals"])
     def test_secret_that_fuel_gave_two_nodes_is_announced_if_only_one_gets_another(
@@ -44,7 +44,7 @@ class TestChangeFinder:
         for node_id in "12":
             computes.set_fuel_values(node_id, source, password="shared")
         computes.override("password", "new", "1")
-        assert any("keeps another value on node 2" in warning for warning in computes.plan().interruptions)
+        assert any("will keep a different value on node 2" in warning for warning in computes.plan().interruptions)
 
     def test_option_that_another_key_has_taken_over_is_not_removed(self, computes: MemoryCloud) -> None:
         computes.override(BLOCK, {TITLE: {"value": 1}, "a/b": {"value": 1}}, "1")
@@ -117,9 +117,9 @@ class TestRejectedValue:
         path = "/etc/nova/nova.conf"
         file = ServiceFile(OptionSource(path, {TITLE: (line,)}), readers=(Daemon(SERVICE, SERVICE, (path,), (path,)),))
 
-        def reject_all(questions: OptionQuestions) -> Survey:
+        def reject_all(queries: OptionQueries) -> OptionInspection:
             facts = OptionFacts(TITLE, file, OptionDescription((TITLE,), is_rejected=True))
-            return {node_id: dict.fromkeys(group, facts) for node_id, group in questions.items()}
+            return {node_id: dict.fromkeys(group, facts) for node_id, group in queries.items()}
 
         computes.override(OPTION, "many", "1")
         computes.sync("1" if is_synced else "")

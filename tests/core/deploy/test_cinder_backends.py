@@ -15,10 +15,10 @@ BACKENDS, VOLUME = "DEFAULT/enabled_backends", "cinder-volume"
 
 
 def start_cinder(cloud: MemoryCloud, backends: str | None, scope: Any = "backend") -> None:
-    def describe(questions: Any) -> Any:
+    def describe(queries: Any) -> Any:
         return {
             node_id: {entry: OptionDescription(scope=None if entry.title == BACKENDS else scope) for entry in group}
-            for node_id, group in questions.items()
+            for node_id, group in queries.items()
         }
 
     cloud.bus.installed = mock.Mock(describe_options=describe)
@@ -32,8 +32,8 @@ def start_cinder(cloud: MemoryCloud, backends: str | None, scope: Any = "backend
         ("LVM", "backend", "DEFAULT/size", "set cinder.conf:LVM/size", False),
         ('"LVM, RBD,"', "backend", "DEFAULT/size", "cinder.conf:LVM/size and cinder.conf:RBD/size", False),
         ("LVM", "both", "DEFAULT/size", "also set cinder.conf:LVM/size", True),
-        ("LVM", "both", "LMV/size", "enabled_backends lacks", False),
-        ("LVM", "backend", "partner/netapp_login", "enabled_backends lacks", True),
+        ("LVM", "both", "LMV/size", "is not listed in enabled_backends", False),
+        ("LVM", "backend", "partner/netapp_login", "is not listed in enabled_backends", True),
         ("LVM", "default", "LVM/size", "set cinder.conf:DEFAULT/size", True),
         ("LVM,RBD", "backend", "rbd/size", None, True),
         ("$host", "backend", "LVM/size", None, True),

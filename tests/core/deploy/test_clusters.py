@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from configdb_sync.core.deploy.clusters import find_weak_items, list_peers, parse_clusters
+from configdb_sync.core.deploy.clusters import find_degraded_items, list_peers, parse_clusters
 from configdb_sync.core.deploy.plan import (
     BatchSize,
     ChangedKey,
@@ -99,12 +99,12 @@ def test_broken_member_goes_before_the_primary() -> None:
         (("controller", "compute"), "key", "interruption during the deployment of node 1"),
         ((*CONTROLLERS, "mongo"), "key", "interruption during the deployment of node 4"),
         (CONTROLLERS, "nova.db_password", "interruption during the deployment of nodes 1, 2, 3"),
-        (CONTROLLERS, "neutron.conf:DEFAULT/debug", "deletes the routers' namespaces"),
-        (CONTROLLERS, "dhcp_agent.ini:DEFAULT/debug", "deletes the routers' namespaces"),
-        (CONTROLLERS, "debug", "deletes the routers' namespaces"),
-        (CONTROLLERS, "quantum_settings.L3.use_namespaces", "deletes the routers' namespaces"),
-        (CONTROLLERS, "neutron::rpc_response_timeout", "deletes the routers' namespaces"),
-        (CONTROLLERS, "ceilometer.notification_driver", "deletes the routers' namespaces"),
+        (CONTROLLERS, "neutron.conf:DEFAULT/debug", "deletes the router namespaces"),
+        (CONTROLLERS, "dhcp_agent.ini:DEFAULT/debug", "deletes the router namespaces"),
+        (CONTROLLERS, "debug", "deletes the router namespaces"),
+        (CONTROLLERS, "quantum_settings.L3.use_namespaces", "deletes the router namespaces"),
+        (CONTROLLERS, "neutron::rpc_response_timeout", "deletes the router namespaces"),
+        (CONTROLLERS, "ceilometer.notification_driver", "deletes the router namespaces"),
         (CONTROLLERS, "aodh_config[a/b]", "cannot be checked"),
         (CONTROLLERS, "debug", "restart all brokers at once"),
         (CONTROLLERS, "keystone.conf:token/provider", "--together controller"),
@@ -144,7 +144,7 @@ def parse_health(text: str) -> HealthSample:
 )
 def test_peer_is_weak_if_it_lacks_what_the_node_has(role: str, own: str, peer: str, expected: set[str]) -> None:
     roles = frozenset({role})
-    assert find_weak_items(parse_health(own), roles, parse_health(peer), roles) == expected
+    assert find_degraded_items(parse_health(own), roles, parse_health(peer), roles) == expected
 
 
 def test_peers_are_the_other_nodes_with_a_role_in_common() -> None:
@@ -154,7 +154,7 @@ def test_peers_are_the_other_nodes_with_a_role_in_common() -> None:
 
 def test_peer_need_not_run_the_replicas_of_a_role_that_it_lacks() -> None:
     own_roles, peer_roles = frozenset({"controller", "database"}), frozenset({"database"})
-    assert not find_weak_items(parse_health("nova-api"), own_roles, parse_health("ssh"), peer_roles)
+    assert not find_degraded_items(parse_health("nova-api"), own_roles, parse_health("ssh"), peer_roles)
 
 
 @pytest.mark.parametrize(
@@ -168,4 +168,4 @@ def test_plan_announces_that_a_node_keeps_the_old_value_of_a_shared_secret(
         replace(deployed, secrets={("password",): SecretDigests(frozenset({"a"}), frozenset({"new"}))}),
         replace(other, keys=(), secrets={("password",): SecretDigests(frozenset({own}), frozenset({effective}))}),
     ]
-    assert any("splits the shared secret" in warning for warning in plan(nodes).interruptions) is is_split
+    assert any("will keep a different value" in warning for warning in plan(nodes).interruptions) is is_split

@@ -40,7 +40,7 @@ def _run_controllers(fuel: FuelCloud) -> None:
 
 
 def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> None:
-    (line,) = re.findall(r"^To go back[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE)
+    (line,) = re.findall(r"^To revert[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE)
     *reverts, deploy = (shlex.split(command) for command in re.findall(r"`configdb-sync ([^`]+)`", line))
     for command in reverts:
         assert fuel.cloud.cli(*command).code == ExitCode.OK
@@ -237,7 +237,7 @@ def test_routing_agent_is_restarted_only_with_consent(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1"])
-    assert "needs `configdb-sync deploy --allow-agent-restart" in result.out
+    assert "requires `configdb-sync deploy --allow-agent-restart" in result.out
     assert fuel.get_node(1).processes["neutron-l3-agent"] is agent
     assert fuel.cloud.cli("deploy", "--yes", "--allow-agent-restart").code == ExitCode.OK
 

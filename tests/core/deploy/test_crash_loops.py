@@ -71,7 +71,7 @@ def test_crash_with_another_cause_is_named_but_fails_no_batch(controllers: Memor
     controllers.override(OPTION, 60, "123")
     report = controllers.deploy(redeploy=redeploy)
     assert (report.exit_code, report.has_unchecked) == (ExitCode.OK, True)
-    assert any(f"still not well: {SCHEDULER}" in note for note in report.notes)
+    assert any(f"both before and after the batch: {SCHEDULER}" in note for note in report.notes)
 
 
 def test_peer_that_keeps_crashing_cannot_stand_in(controllers: MemoryCloud) -> None:
@@ -98,7 +98,7 @@ def test_canary_that_keeps_crashing_clears_no_value_for_a_whole_batch(computes: 
     computes.nodes["1"].crashing.add(SERVICE)
     computes.override(OPTION, 60, "123")
     (error,) = computes.deploy().errors
-    assert ("could not try" in error.message, computes.list_undeployed()) == (True, "23")
+    assert ("could not test" in error.message, computes.list_undeployed()) == (True, "23")
     assert computes.deploy().exit_code is ExitCode.OK
 
 

@@ -129,7 +129,7 @@ def test_selected_node_is_deployed_and_the_others_files_stay_untouched(fuel: Fue
 def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="controller")
     (scope_warning,) = list_secret_warnings(fuel.env.plan_rollout())
-    assert f"{PASSWORD_KEY}: it keeps another value on nodes 2, 3" in scope_warning
+    assert f"{PASSWORD_KEY} will keep a different value on nodes 2, 3" in scope_warning
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="compute")
     assert list_secret_warnings(fuel.env.plan_rollout(node=1)) == (scope_warning,)
     fuel.nailgun.get_node("3")["online"] = False
@@ -150,7 +150,7 @@ def test_new_secret_is_shared_only_by_the_nodes_that_get_it(fuel: FuelCloud) -> 
     fuel.env.overrides.set("quantum_settings.new_password", NEW_PASSWORD, role="compute", new_key=True)
     assert ["until the last batch" in warning for warning in list_secret_warnings(fuel.env.plan_rollout())] == [True]
     assert [
-        "another value on node 3" in warning for warning in list_secret_warnings(fuel.env.plan_rollout(node=2))
+        "different value on node 3" in warning for warning in list_secret_warnings(fuel.env.plan_rollout(node=2))
     ] == [True]
 
 
@@ -264,7 +264,7 @@ def test_second_rollout_is_refused_while_one_is_running(fuel: FuelCloud) -> None
     fuel.env.overrides.set("workers", 9, node=2)
 
     def deploy_again() -> None:
-        with pytest.raises(BusyError, match="another call"):
+        with pytest.raises(BusyError, match="another rollout"):
             fuel.env.deploy()
 
     fuel.deploy(listener=AfterSync(1, deploy_again))

@@ -176,7 +176,7 @@ def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> No
     fuel.env.overrides.set("workers", 5, node=1)
     fuel.env.overrides.set(f"{MANAGED_KEY}.ensure", "absent", node=4)
     assert list(fuel.env.plan_rollout().task_reasons) == ["1", "2", "4"]
-    assert "another node of its batch" in fuel.env.plan_rollout(together="controller").task_reasons["3"]
+    assert "another node in the batch" in fuel.env.plan_rollout(together="controller").task_reasons["3"]
     assert fuel.env.plan_rollout(node=3, noop=True).runs_tasks
     fuel.remove_task("create_resources")
     assert "Redeployed because before Fuel 9.2" in fuel.cloud.cli("deploy", "--dry-run").out
@@ -246,7 +246,10 @@ def test_set_and_lookup_name_the_file_that_wins(fuel: FuelCloud) -> None:
     assert f"does not reach {NOVA}, because {MANAGED_OPTION} in /etc/nova/nova-compute.conf" in result.out + result.err
     result = fuel.cloud.cli("lookup", MANAGED_KEY, "--node", 4)
     assert f"{MANAGED_KEY}: 9 -> (not overridden)" in fuel.cloud.cli("override", "unset", MANAGED_KEY, "--node", 4).out
-    assert (result.out, f"5 from /etc/nova/nova-compute.conf is what counts for {NOVA}" in result.err) == ("5\n", True)
+    assert (result.out, f"5 from /etc/nova/nova-compute.conf takes precedence for {NOVA}" in result.err) == (
+        "5\n",
+        True,
+    )
 
 
 def test_service_that_the_tasks_have_started_must_survive_its_option(fuel: FuelCloud) -> None:
@@ -288,7 +291,7 @@ def test_option_that_changes_during_its_tasks_is_not_activated(fuel: FuelCloud) 
     fuel.env.overrides.set(NEW_KEY, 600, node=4)
     fuel.engine.actions["update_hosts"] = lambda _: fuel.env.overrides.set(NEW_KEY, 700, node=4)
     report = fuel.env.deploy(redeploy=True)
-    assert "changed during its batch" in report.errors[0].message
+    assert "changed while its batch was being deployed" in report.errors[0].message
     assert (NEW_OPTION in fuel.read_nova(4), fuel.list_remaining()) == (False, ["4"])
 
 
@@ -330,7 +333,7 @@ class TestInterruption:
         fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
         report = fuel.env.deploy()
         assert (report.rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
-        assert any("old lines of an interrupted batch" in note for note in report.notes)
+        assert any("options of an interrupted batch" in note for note in report.notes)
 
     def test_lines_that_went_back_are_reported_if_the_rollout_is_then_refused(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set_many({MANAGED_KEY: 9, NEW_KEY: 600}, node=4)
@@ -338,7 +341,7 @@ class TestInterruption:
         fuel.engine.deploy_changes(force=True)
         fuel.env.overrides.set(NEW_KEY, 700, node=4)
         result = fuel.cloud.cli("deploy")  # Without a terminal, it ends at the question.
-        assert "put back the old lines of an interrupted batch" in result.out + result.err
+        assert "rolled back the options of an interrupted batch" in result.out + result.err
         assert "--yes" in result.out + result.err
 
     def test_other_overrides_arrive_although_fuel_has_deployed_them_meanwhile(self, fuel: FuelCloud) -> None:

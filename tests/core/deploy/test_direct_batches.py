@@ -105,7 +105,7 @@ class TestRollback:
         node = computes.nodes["1"]
         node.broken_scripts = {"restore", "restart"}
         computes.override(OPTION, BAD, "1")
-        assert "put the old lines back" in computes.deploy().errors[-1].message
+        assert "restore the previous options" in computes.deploy().errors[-1].message
         assert "earlier rollback" in computes.deploy().errors[0].message
         node.broken_scripts.clear()
         assert (computes.deploy().rolled_back_ids, computes.list_values()[0]) == (("1",), None)
@@ -170,7 +170,7 @@ class TestInterruption:
     def test_batch_waits_until_it_is_safe_to_go_on(self, controllers: MemoryCloud) -> None:
         controllers.override("neutron.conf:DEFAULT/debug", True, "1")
         controllers.deploy_until(ServiceSupervisor, "ensure_options", check="true")
-        with pytest.raises(UnsafeError, match="earlier `check`"):
+        with pytest.raises(UnsafeError, match="`check` command from an earlier"):
             controllers.deploy()
         controllers.nodes["2"].stop(SERVICE)
         with pytest.raises(DegradedClusterError):

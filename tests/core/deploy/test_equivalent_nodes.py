@@ -19,7 +19,7 @@ from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, KeyDig
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, Scope
-from configdb_sync.core.overrides.tracking.count_validity import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
@@ -84,7 +84,7 @@ def assert_same_as_reading_all(cloud: Cloud) -> set[str]:
     cloud.env.overrides.list()  # The first refresh may change what is deployed.
     with mock.patch.object(NodeData, "from_documents", wraps=NodeData.from_documents) as read_node:
         result = report(cloud)
-    with mock.patch.object(CountStamp, "is_current", return_value=False):
+    with mock.patch.object(CountValidity, "is_current", return_value=False):
         assert result == report(cloud)
     return {call.args[0].id for call in read_node.call_args_list}
 

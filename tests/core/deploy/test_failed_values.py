@@ -162,7 +162,7 @@ class TestRetry:
 def test_retry_needs_the_command_that_has_failed(computes: MemoryCloud) -> None:
     deploy_value(computes, OPTION, 5, check="false")
     computes.deploy(check="true")
-    with pytest.raises(UnsafeError, match="has failed the command"):
+    with pytest.raises(UnsafeError, match="previously failed the `check` command"):
         computes.deploy(retry=True)
     assert computes.deploy(retry=True, check="true").exit_code == ExitCode.OK
 

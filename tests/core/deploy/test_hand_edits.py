@@ -9,13 +9,13 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.api import PlanChangedError, RolloutPlan
-from configdb_sync.core.deploy.plan import HandEdit, NodeChanges
+from configdb_sync.core.deploy.plan import ManualEdit, NodeChanges
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.sync.diff import LeafChange
 from tests.core.deploy.conftest import NEW_OPTION, NEW_PASSWORD, OLD_PASSWORD, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import OPTION, BeforeBatch, MemoryCloud
 
-EDIT = HandEdit("astute.yaml", LeafChange(("workers",), "2", "7"))
+EDIT = ManualEdit("astute.yaml", LeafChange(("workers",), "2", "7"))
 
 
 def edit_workers(fuel: FuelCloud, node_id: int = 3) -> None:
@@ -81,7 +81,7 @@ def test_edit_that_a_sync_has_kept_or_accepted_is_still_named(fuel: FuelCloud) -
     fuel.cloud.cli("override", "set", "debug=true", "--node", 3, "--sync")
     assert fuel.env.plan_rollout().edits == {"3": (EDIT,)}
     fuel.cloud.sync()
-    assert "hand edits of workers" in read_plan(fuel)
+    assert "manual edits of workers" in read_plan(fuel)
 
 
 @pytest.mark.slow
@@ -89,7 +89,7 @@ def test_node_that_cannot_be_read_is_named_and_hides_no_edit_on_another(fuel: Fu
     fuel.env.overrides.set("debug", True, role="compute")
     edit_workers(fuel)
     fuel.cloud.remove_node(2)
-    assert "not checked for hand edits" in read_plan(fuel)
+    assert "not checked for manual edits" in read_plan(fuel)
     assert fuel.env.plan_rollout().edits == {"3": (EDIT,)}
 
 

@@ -92,7 +92,7 @@ class TestFindStopped:
         monitor = HealthMonitor(bus.services, clock)
         (error,) = monitor.describe_stopped(monitor.find_stopped({"1": ITEMS}, "1"))
         assert clock.elapsed == MAX_WAIT_SECONDS if is_starting else clock.elapsed < SETTLE_SECONDS
-        assert ("more than 150 seconds, give `health_timeout`" in str(error.hint)) == is_starting
+        assert ("more than 150 seconds, increase `health_timeout`" in str(error.hint)) == is_starting
 
     def test_time_counts_only_from_the_first_reply(self, bus: ServiceBus) -> None:
         bus.nodes["1"].is_reachable = False

@@ -72,12 +72,12 @@ def test_fuels_deployment_without_a_stage_deploys_no_key_and_is_reported(fuel: F
         fuel.cloud.sync()
         fuel.engine.deploy_changes(force=True)
     assert count_notifications(fuel) == (POST not in stages)
-    assert "Fuel reports success for the stage" in fuel.cloud.cli("status").err
+    assert f"Fuel reports success for the {stages[0].value} " in fuel.cloud.cli("status").err
     assert fuel.list_remaining() == ["2"]
     assert (fuel.cloud.cli("watch").code, count_notifications(fuel)) == (ExitCode.DRIFT, 1)
 
     fuel.run_by_hand("3", "logging")
-    assert "Fuel reports success for the stage" in fuel.cloud.cli("status").err
+    assert f"Fuel reports success for the {stages[0].value} " in fuel.cloud.cli("status").err
     fuel.deploy()
     assert "stage-missed" not in fuel.cloud.cli("watch", "--last").out
 
@@ -117,5 +117,5 @@ def test_batch_without_a_stage_is_no_success(fuel: FuelCloud) -> None:
         fuel.env.overrides.set("workers", 9, role="compute")
         report = fuel.env.deploy()
     assert (report.exit_code, report.deployed_ids, count_notifications(fuel)) == (ExitCode.PARTIAL, (), 1)
-    assert "the stage main" in report.errors[0].message
+    assert "the main stage" in report.errors[0].message
     assert fuel.deploy().deployed_ids == ("2", "3")

@@ -33,7 +33,7 @@ def list_nodes_with_option(fuel: FuelCloud) -> list[int]:
 
 def test_option_for_all_nodes_survives_deploy_changes_and_a_scale_out(fuel: FuelCloud) -> None:
     result = fuel.cloud.cli("override", "set", f"{KEY}=4", "--all")
-    assert "is left out where its service has not been seen (nodes 3, 4)" in result.out + result.err
+    assert "is skipped on nodes where its service has not been seen (nodes 3, 4)" in result.out + result.err
     assert fuel.deploy().deployed_ids == ("1", "2")
     for role in ("compute", "ceph-osd", "plugin-role"):
         fuel.add_new_node(role)
@@ -112,7 +112,7 @@ class TestMappingFromOneLeaf:
         fuel.add_task("limits", ("compute",), None, "$a = hiera('limits', {GET => 9})\n$b = hiera_hash('extra', {})\n")
 
     def test_is_refused_if_a_task_reads_it_by_first_match(self, fuel: FuelCloud) -> None:
-        with pytest.raises(SettingsError, match="the task limits may use that") as caught:
+        with pytest.raises(SettingsError, match="the task limits may use this partial mapping") as caught:
             fuel.env.overrides.set("limits.POST", 5, all_nodes=True, new_key=True)
         assert "give the whole mapping" in str(caught.value.hint)
 

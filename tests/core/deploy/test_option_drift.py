@@ -15,7 +15,7 @@ from tests.core.deploy.controllers import set_online
 pytestmark = pytest.mark.slow
 
 KEY = format_option_key(NEW_OPTION)
-EDIT = f"{KEY} was changed in the service's file"
+EDIT = f"{KEY} was changed in the service's configuration file"
 
 
 @pytest.fixture(autouse=True)

@@ -13,8 +13,8 @@ from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_fact
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_validation import collect_warnings
-from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuestion
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, build_failed_survey
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuery
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, build_failed_inspection
 from configdb_sync.fuel.nodes.service_files import OptionSource, ServiceFile
 from tests.core.deploy.conftest import (
     MANAGED_OPTION,
@@ -36,7 +36,7 @@ def read_section(plan: RolloutPlan, heading: str = "Changes:") -> str:
 
 def add_facts(plan: RolloutPlan, facts: OptionFacts) -> RolloutPlan:
     nodes = {node_id: NodeChanges(Node(node_id), keys) for node_id, keys in plan.keys.items()}
-    return add_option_facts(plan, {"1": {OptionQuestion("nova_config", TITLE): facts}}, MASKER, nodes)
+    return add_option_facts(plan, {"1": {OptionQuery("nova_config", TITLE): facts}}, MASKER, nodes)
 
 
 def build_facts(text: str) -> OptionFacts:
@@ -63,7 +63,8 @@ class TestOldValue:
         computes.deploy()
         computes.override("workers", None, "1")
         assert (
-            read_section(computes.plan()) == "~ workers: 4 -> 2 (node 1) its override has ended, or an edit was undone"
+            read_section(computes.plan())
+            == "~ workers: 4 -> 2 (node 1) its override was removed or expired, or an edit was undone"
         )
 
     def test_is_unknown_once_the_history_has_lost_its_rule(self, computes: MemoryCloud) -> None:
@@ -251,14 +252,14 @@ def test_plan_stays_short_if_each_of_1000_nodes_has_its_own_value(has_own_key: b
 
 
 def test_notes_of_one_kind_are_merged_over_files_keys_and_nodes() -> None:
-    nova, keystone = (OptionQuestion(name, TITLE, ("1",)) for name in ("nova_config", "keystone_config"))
-    survey = build_failed_survey({"1": [nova, keystone], "2": [nova]}, "no reply")
-    messages = {warning.message for warning in collect_warnings(survey, {}, MASKER)}
+    nova, keystone = (OptionQuery(name, TITLE, ("1",)) for name in ("nova_config", "keystone_config"))
+    inspection = build_failed_inspection({"1": [nova, keystone], "2": [nova]}, "no reply")
+    messages = {warning.message for warning in collect_warnings(inspection, {}, MASKER)}
     assert messages == {"the options of keystone.conf, nova.conf were not checked: no reply"}
 
     warnings = [f"the rule on {key} for all nodes is shadowed by {file} (node 1)" for key, file in ("ax", "bx", "cy")]
     assert read_section(RolloutPlan(1, warnings=tuple(warnings)), "Notes:") == (
-        f"- {warnings[0]}; the same for b - {warnings[2]}"
+        f"- {warnings[0]}; the same applies to b - {warnings[2]}"
     )
 
 
@@ -274,4 +275,4 @@ def test_removal_of_an_option_does_not_look_like_an_addition(fuel: FuelCloud) ->
 @pytest.mark.parametrize("arguments", [[], ["--for", "2h"], ["--for", "2h", "--sync"]])
 def test_temporary_rule_says_that_its_expiry_needs_a_deploy(fuel: FuelCloud, arguments: list[str]) -> None:
     output = fuel.cloud.cli("override", "set", "debug=true", "--node", 2, *arguments).out
-    assert ("change back only at the next" in output) is bool(arguments)
+    assert ("keep its value until the next" in output) is bool(arguments)

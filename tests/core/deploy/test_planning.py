@@ -26,7 +26,7 @@ from configdb_sync.core.deploy.plan import (
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import WantedOption
+from configdb_sync.core.overrides.desired_options import DesiredOption
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import SettingsError
 
@@ -142,9 +142,9 @@ def test_only_selected_nodes_without_an_obstacle_are_deployed_and_the_others_are
 def test_batch_is_direct_only_if_none_of_its_nodes_needs_tasks(
     node_fields: dict[str, Any], options: dict[str, Any], is_direct: bool
 ) -> None:
-    wanted = dict.fromkeys(NOVA_OPTION.options, WantedOption(NOVA_OPTION.path, ("1",)))
+    wanted = dict.fromkeys(NOVA_OPTION.options, DesiredOption(NOVA_OPTION.path, ("1",)))
     first, second = (
-        replace(build_node(number, NOVA_OPTION, role="controller"), wanted_options=wanted) for number in (1, 2)
+        replace(build_node(number, NOVA_OPTION, role="controller"), desired_options=wanted) for number in (1, 2)
     )
     plan_options = PlanOptions(BatchSize.parse(1), together=frozenset({CONTROL_PLANE}), **options)
     (batch,) = build_plan(1, [first, replace(second, **node_fields)], None, plan_options).batches

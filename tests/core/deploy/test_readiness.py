@@ -14,7 +14,7 @@ from configdb_sync.core.deploy.verify.stability import ERROR_SECONDS, SETTLE_SEC
 from configdb_sync.fuel.nodes.health import get_program
 from configdb_sync.fuel.nodes.readiness import GALERA_ITEM
 from tests.core.deploy.memory_cloud import OPTION, SERVICE, BeforeBatch, MemoryCloud
-from tests.core.deploy.test_unverified_changes import deploy_untried, list_blocked, run_job
+from tests.core.deploy.test_unverified_changes import deploy_unverified, list_blocked, run_job
 
 API, ROUTER, NETWORK = f"api:{SERVICE}", "router:r", "dhcp:n"
 FATAL = "fatal"
@@ -72,7 +72,7 @@ def test_value_that_the_daemon_survives_is_rolled_back_on_the_first_node(control
 
 def test_value_that_breaks_an_api_in_fuels_own_deployment_is_blocked(controllers: MemoryCloud) -> None:
     add_item(controllers, API)
-    deploy_untried(controllers, OPTION, FATAL)
+    deploy_unverified(controllers, OPTION, FATAL)
     with pytest.raises(ServiceStoppedError):
         run_job(controllers)
     assert list_blocked(controllers) == [f'{OPTION} = "{FATAL}"']
@@ -163,9 +163,9 @@ class TestHostedItem:
         schedule(controllers, SETTLE_SECONDS + 5, lambda: controllers.nodes["1"].broken_items.add(item))
         assert controllers.deploy().exit_code == ExitCode.OK
 
-    def test_is_not_held_against_an_untried_quota(self, controllers: MemoryCloud, item: str) -> None:
+    def test_is_not_held_against_an_unverified_quota(self, controllers: MemoryCloud, item: str) -> None:
         add_item(controllers, item)
-        deploy_untried(controllers, "neutron.conf:quotas/quota_port", 5)
+        deploy_unverified(controllers, "neutron.conf:quotas/quota_port", 5)
         controllers.nodes["1"].broken_items.add(item)
         run_job(controllers)
         assert not list_blocked(controllers)

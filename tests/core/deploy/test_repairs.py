@@ -155,7 +155,7 @@ class TestSavedChanges:
     def test_dry_run_warns_instead_of_announcing_a_refusal(self, broken: MemoryCloud) -> None:
         save_setting(broken)
         (warning,) = broken.transactions.list_warnings(broken.plan())
-        assert warning.startswith("the nodes that run tasks also get")
+        assert warning.startswith("redeployed nodes also receive")
 
 
 @pytest.mark.slow

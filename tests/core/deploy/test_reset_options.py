@@ -108,7 +108,7 @@ def test_reset_is_a_finding_until_it_is_repaired(fuel: FuelCloud, finder: str) -
         fuel.engine.deploy_changes(force=True)
     assert fuel.list_remaining() == ([] if error else ["2"])
     ((node_id, text),) = list_findings(fuel)
-    assert (node_id, f"{NOVA} may lack {format_option_key(NEW_OPTION)}" in text) == ("2", True)
+    assert (node_id, f"{NOVA} may not have loaded {format_option_key(NEW_OPTION)}" in text) == ("2", True)
     fuel.deploy()
     assert (fuel.read_nova(2)[NEW_OPTION], fuel.cloud.cli("watch").code) == (600, ExitCode.OK)
 

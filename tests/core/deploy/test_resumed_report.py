@@ -116,10 +116,10 @@ def test_removed_node_of_a_direct_batch_is_no_failure(fuel: FuelCloud) -> None:
 def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(fuel: FuelCloud) -> None:
     save = FuelTransactions.save
 
-    def save_until_started(transactions: FuelTransactions, request: OpenBatch | None) -> None:
-        if request and request.id:
+    def save_until_started(transactions: FuelTransactions, open_batch: OpenBatch | None) -> None:
+        if open_batch and open_batch.id:
             raise StateError("the disk is full", hint="free some space")
-        save(transactions, request)
+        save(transactions, open_batch)
 
     fuel.env.overrides.set("workers", 9, node=4)
     with mock.patch.object(FuelTransactions, "save", save_until_started):
@@ -134,4 +134,4 @@ def test_late_rollback_is_reported(fuel: FuelCloud) -> None:
     fuel.env.deploy(check="false")
     broken_nodes.clear()
     notes = fuel.env.deploy(redeploy=True, check="true").notes
-    assert any("an earlier rollback could not" in note for note in notes)
+    assert any("an earlier rollback failed to restore" in note for note in notes)

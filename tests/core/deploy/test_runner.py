@@ -243,7 +243,7 @@ class TestProbe:
         computes.override("workers", 9, "1")
         (error,) = computes.deploy(check="false").errors
         assert ("exited with 1" in error.message, computes.list_undeployed()) == (True, "1")
-        with pytest.raises(UnsafeError, match="earlier `check`"):
+        with pytest.raises(UnsafeError, match="`check` command from an earlier"):
             computes.deploy()
 
     def test_success_lets_the_batch_pass(self, computes: MemoryCloud) -> None:

@@ -43,7 +43,8 @@ class TestLaterFile:
         cloud.override(DEBUG, True, "1")
         text = read_plan(cloud)
         assert (
-            f"{DEBUG} does not reach {METADATA_AGENT}, because DEFAULT/debug in /etc/neutron/metadata_agent.ini wins;"
+            f"{DEBUG} does not reach {METADATA_AGENT}, because DEFAULT/debug in /etc/neutron/metadata_agent.ini"
+            " takes precedence;"
             f" set {AGENT_DEBUG} (node 1)"
         ) in text
         assert cloud.plan().restarts == {"1": ("neutron-server",)}
@@ -114,7 +115,7 @@ class TestOtherLines:
         computes.nodes["1"].write_options({"a/b": BAD})
         computes.override(OPTION, 9, "1")
         assert "nova.conf has changed since its service started" in read_plan(computes)
-        assert "another change to its files" in str(computes.deploy().errors[0])
+        assert "another change made to the service's files" in str(computes.deploy().errors[0])
         assert "its override is blocked" in read_plan(computes)
 
     def test_repeated_section_is_a_warning_unless_fuels_tasks_would_write_the_file(self, computes: MemoryCloud) -> None:
@@ -151,7 +152,7 @@ class TestDaemons:
     def test_stopped_service_stays_stopped_and_gets_only_a_good_value(self, computes: MemoryCloud, value: Any) -> None:
         computes.nodes["1"].stop(SERVICE)
         computes.override(OPTION, value, "123")
-        assert "is running; it is written, and none is started (node 1)" in read_plan(computes)
+        assert "is running; the value will be written, but no service will be started (node 1)" in read_plan(computes)
         report = computes.deploy()
         assert (computes.list_values()[0], computes.engine.starts) == ("down", [])
         assert computes.nodes["1"].options.get(TITLE) == (None if value == BAD else 9)

@@ -27,11 +27,11 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
         "before the deployment: nova-compute",
         "on node 2",
         "history undo",
-        "--allow-stop, and add --retry",
+        "--allow-stop and add --retry",
     ):
         assert text in result.out
     assert result.out.endswith(
-        "Has the change: node 1\nMay have a part of the change: debug (node 2)\nNot started: node 3\nStopped.\n"
+        "Has the change: node 1\nMay be partially deployed: debug (node 2)\nNot started: node 3\nStopped.\n"
     )
     # Nailgun's history shows a complete deployment, which must not count.
     assert [status.progress for status in fuel.env.overrides.list()] == ["deployed on 1 of 3, blocked on 2"]
@@ -104,7 +104,7 @@ def test_check_that_cannot_run_is_reported(fuel: FuelCloud) -> None:
     with mock.patch.object(type(sources.get_provider(fuel.cloud.root)), "get_services", return_value=None):
         fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=3)
         report = fuel.env.deploy()
-        assert report.notes == ("services were not checked: that needs MCollective (node 3)",)
+        assert report.notes == ("services were not checked: MCollective is required (node 3)",)
         assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
 
 
@@ -151,7 +151,7 @@ def test_resource_that_is_no_option_is_never_removed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("configuration.package.htop.ensure", "present", node=2)
     fuel.deploy()
     fuel.env.overrides.unset("configuration.package.htop.ensure", node=2)
-    assert fuel.deploy().notes == ("package[htop] is no longer overridden, but was left as it is (node 2)",)
+    assert fuel.deploy().notes == ("package[htop] is no longer overridden, but was left unchanged (node 2)",)
     assert "puppet" not in {script for script, _ in fuel.bus.calls}
 
 
@@ -215,4 +215,4 @@ def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missin
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.engine.failing.add(("2", "logging"))
     text = fuel.cloud.cli("deploy", "--yes").out
-    assert f"May lack Fuel's value until it is deployed: nova.conf:{MANAGED_OPTION} (node 2)" in text
+    assert f"Fuel's value may be missing until the node is deployed: nova.conf:{MANAGED_OPTION} (node 2)" in text

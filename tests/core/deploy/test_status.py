@@ -57,7 +57,7 @@ def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> Non
     assert count_keys(fuel) is None
     fuel.env.overrides.set("debug", value=True, role="compute", duration="8h")
     assert (list_progress(fuel), count_keys(fuel)["pending"]) == (["pending on 2 of 2"], 2)
-    assert "change of debug until you run `configdb-sync deploy --env 5`" in str(fuel.cloud.sync())
+    assert "change to debug takes effect when you run `configdb-sync deploy --env 5`" in str(fuel.cloud.sync())
     assert count_keys(fuel) == {"pending": 0, "synced": 2, "deployed": 0}
     fuel.deploy(node="2")
     listing = fuel.cloud.cli("override", "list")
@@ -270,4 +270,4 @@ def test_sync_without_nailgun_reminds_to_deploy_a_removal(fuel: FuelCloud) -> No
     del fuel.cloud.settings["nailgun"]
     set_and_sync(fuel)
     fuel.env.overrides.unset("workers", node=2)
-    assert "Services do not get the change of workers" in str(fuel.cloud.sync())
+    assert "The change to workers takes effect" in str(fuel.cloud.sync())

@@ -46,7 +46,7 @@ class TestDirectBatch:
         assert (controllers.list_values(), report.still_open) == ([None] * 3, ())
         assert controllers.clock.elapsed < 3 * SETTLE_SECONDS
         assert "history undo 1" in str(report.way_back)
-        assert "to go on" not in str(report.errors[0])
+        assert "to continue" not in str(report.errors[0])
 
     @pytest.mark.parametrize(
         ("value", "error_type", "first_value"), [(60, RolloutInterruptedError, 60), (BAD, ServiceStoppedError, None)]

@@ -9,7 +9,7 @@ import pytest
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import WantedOption
+from configdb_sync.core.overrides.desired_options import DesiredOption
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM
 from tests.core.deploy.memory_cloud import SERVICE, TITLE
@@ -30,7 +30,7 @@ def bus() -> ServiceBus:
 
 def ensure_lines(bus: ServiceBus, *texts: str) -> list[str]:
     """Have the option's lines written on node 2, and return the nodes with an error."""
-    changes = NodeChanges(Node("2"), (KEY,), wanted_options={OPTION: WantedOption(KEY.path, texts)})
+    changes = NodeChanges(Node("2"), (KEY,), desired_options={OPTION: DesiredOption(KEY.path, texts)})
     return list(ServiceSupervisor(bus.services).ensure_options(BATCH, {"2": changes}))
 
 

@@ -31,7 +31,7 @@ LAST_TASK_EVENTS: dict[str, Callable[[MemoryCloud], object]] = {
     "stopped in Fuel": lambda cloud: cloud.engine.stop(),
     "could not be synced": lambda cloud: cloud.unsyncable_ids.add("1"),
     "cannot check the services": lambda cloud: setattr(cloud.nodes["1"], "is_reachable", False),
-    "may not have had this override": lambda cloud: cloud.override("workers", 7, "1"),
+    "override may have been missing": lambda cloud: cloud.override("workers", 7, "1"),
 }
 """What happens during the last task, by a part of the error that it causes."""
 
@@ -119,7 +119,7 @@ class TestInterruption:
         cloud.deploy_until(FuelTransactions, "follow", check="true")
         (error,) = cloud.deploy().errors
         assert isinstance(error, RolloutFailedError)
-        assert ("earlier `check`" in error.message, cloud.list_undeployed()) == (True, "1")
+        assert ("`check` command from an earlier" in error.message, cloud.list_undeployed()) == (True, "1")
 
     def test_transaction_whose_response_was_lost_is_awaited_but_proves_nothing(self, cloud: MemoryCloud) -> None:
         cloud.engine.add_transaction("deployment")
@@ -132,8 +132,8 @@ class TestInterruption:
     def test_recorded_transaction_is_followed_although_another_came_first(self, cloud: MemoryCloud) -> None:
         cloud.engine.add_transaction("deployment")
         own_id = cloud.engine.deploy_changes()
-        request = OpenBatch(Batch({"1": ()}), {}, is_noop=False, previous_id=0, id=own_id)
-        result = cloud.transactions.follow(request, MASKER, lambda _: None)
+        open_batch = OpenBatch(Batch({"1": ()}), {}, is_noop=False, previous_id=0, id=own_id)
+        result = cloud.transactions.follow(open_batch, MASKER, lambda _: None)
         assert result
         assert result.id == own_id
 
@@ -188,7 +188,7 @@ class TestOptions:
         cloud.override(OPTION, BAD, "1")
         cloud.engine.actions["update_hosts"] = lambda _: cloud.override(OPTION, 5, "1")
         (error,) = cloud.deploy().errors
-        assert ("changed during its batch" in error.message, cloud.list_values()[0]) == (True, None)
+        assert ("changed while its batch" in error.message, cloud.list_values()[0]) == (True, None)
 
     def test_removed_option_leaves_the_file_before_the_tasks_write_fuels_value(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, 9, "1")

@@ -94,7 +94,7 @@ class TestStoppedServices:
         return select(announce_starts(cloud.plan(), nodes, cloud.bus.services), "will start")
 
     def test_stopped_daemon_is_announced_after_one_request(self, cloud: MemoryCloud) -> None:
-        assert self.list_starts(cloud) == [f"Fuel's tasks will start what is stopped now: {NOVA} (node 2)"]
+        assert self.list_starts(cloud) == [f"Fuel's tasks will start these stopped services: {NOVA} (node 2)"]
         assert [script for script, _ in cloud.bus.calls].count("health") == 1
 
     def test_daemon_without_its_file_is_not_expected(self, cloud: MemoryCloud) -> None:

@@ -90,9 +90,9 @@ def test_key_is_no_longer_deployed_once_its_node_is_reinstalled(cloud: MemoryClo
 
 def test_deployment_since_a_restored_backup_does_not_count(cloud: MemoryCloud) -> None:
     cloud.engine.deploy_changes(force=True)
-    cloud.tracker.store.save_count_stamp(b"stamp")
+    cloud.tracker.store.save_validity_marker(b"stamp")
     cloud.tracker.mark_restored()
-    assert (refresh_state(cloud), cloud.tracker.store.load_count_stamp()) == (WAITING, None)
+    assert (refresh_state(cloud), cloud.tracker.store.load_validity_marker()) == (WAITING, None)
 
 
 def test_refresh_does_not_overwrite_a_sync_that_happens_meanwhile(cloud: MemoryCloud) -> None:

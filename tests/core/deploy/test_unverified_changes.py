@@ -11,7 +11,7 @@ from configdb_sync.api import ExitCode, Secret
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker, list_untried_keys
+from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, list_unverified_keys
 from tests.core.deploy.conftest import MANAGED_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
 
@@ -20,12 +20,12 @@ SCHEDULER, FATAL = "nova-scheduler", "fatal"
 
 def run_stage(cloud: MemoryCloud) -> None:
     cloud.sync("123", stage=Stage.MAIN)
-    keys = {node_id: keys for node_id, node in cloud.tracker.load().items() if (keys := list_untried_keys(node))}
+    keys = {node_id: keys for node_id, node in cloud.tracker.load().items() if (keys := list_unverified_keys(node))}
     health = HealthMonitor(cloud.bus.services, cloud.clock)
-    UntriedChecker(cloud.tracker, cloud.transactions.journal, health).record_baseline(keys)
+    UnverifiedChangeChecker(cloud.tracker, cloud.transactions.journal, health).record_baseline(keys)
 
 
-def deploy_untried(cloud: MemoryCloud, key: str, value: Any) -> None:
+def deploy_unverified(cloud: MemoryCloud, key: str, value: Any) -> None:
     cloud.override(key, value, "123")
     run_stage(cloud)
     cloud.deploy_in_fuel()
@@ -33,7 +33,7 @@ def deploy_untried(cloud: MemoryCloud, key: str, value: Any) -> None:
 
 
 def run_job(cloud: MemoryCloud) -> list[str]:
-    return cloud.build_finisher().check_untried(cloud.tracker.list_untried())
+    return cloud.build_finisher().check_unverified(cloud.tracker.list_unverified())
 
 
 def list_blocked(cloud: MemoryCloud) -> list[str]:
@@ -46,7 +46,7 @@ class TestDaemonThatHasDied:
     def _break(self, controllers: MemoryCloud, key: str) -> None:
         controllers.override(key, 4, "123")
         controllers.deploy()
-        deploy_untried(controllers, key, BAD)
+        deploy_unverified(controllers, key, BAD)
 
     def test_blocks_the_change(self, controllers: MemoryCloud, key: str, title: str) -> None:
         with pytest.raises(ServiceStoppedError):
@@ -71,7 +71,7 @@ def test_removal_is_blocked_too(controllers: MemoryCloud) -> None:
     controllers.override("workers", 4, "123")
     controllers.deploy()
     controllers.nodes["2"].bad_values[2] = SERVICE
-    deploy_untried(controllers, "workers", None)
+    deploy_unverified(controllers, "workers", None)
     with pytest.raises(ServiceStoppedError):
         run_job(controllers)
     controllers.deploy_in_fuel()
@@ -90,12 +90,12 @@ def test_daemon_that_dies_at_a_later_restart_is_repaired(controllers: MemoryClou
 
 
 def test_rollout_blocks_the_change_if_the_job_has_not_run(controllers: MemoryCloud) -> None:
-    deploy_untried(controllers, "workers", BAD)
+    deploy_unverified(controllers, "workers", BAD)
     assert (controllers.deploy().exit_code, controllers.list_values("workers")) == (ExitCode.PARTIAL, [2, 2, 2])
 
 
 def test_daemon_that_is_stopped_later_on_an_unselected_node_is_no_outage(computes: MemoryCloud) -> None:
-    deploy_untried(computes, OPTION, 5)
+    deploy_unverified(computes, OPTION, 5)
     run_job(computes)
     computes.nodes["3"].stop(SERVICE)
     computes.selected_ids = ["1"]
@@ -112,16 +112,16 @@ def test_failed_rollout_blocks_what_fuel_has_only_written(computes: MemoryCloud)
 
 
 def test_failed_rollout_spares_an_option_that_was_in_use(computes: MemoryCloud) -> None:
-    deploy_untried(computes, "nova.conf:DEFAULT/other", 1)
+    deploy_unverified(computes, "nova.conf:DEFAULT/other", 1)
     computes.override(OPTION, BAD, "123")
     computes.deploy()
     assert list_blocked(computes) == [f'{OPTION} = "bad"']
 
 
 def test_option_that_has_passed_a_check_is_not_blocked_with_a_new_one(computes: MemoryCloud) -> None:
-    deploy_untried(computes, "nova.conf:DEFAULT/other", 1)
+    deploy_unverified(computes, "nova.conf:DEFAULT/other", 1)
     run_job(computes)
-    deploy_untried(computes, OPTION, BAD)
+    deploy_unverified(computes, OPTION, BAD)
     with pytest.raises(ServiceStoppedError):
         run_job(computes)
     assert list_blocked(computes) == [f'{OPTION} = "bad"']
@@ -132,13 +132,13 @@ def test_option_is_not_blamed_for_a_stopped_daemon_or_for_another_service(comput
     for daemon in (SCHEDULER, "cinder-volume"):
         node.start(daemon)
     node.stop(SCHEDULER)
-    deploy_untried(computes, OPTION, 5)
+    deploy_unverified(computes, OPTION, 5)
     node.stop("cinder-volume")
     assert (run_job(computes), list_blocked(computes)) == (["1", "2", "3"], [])
 
 
 def test_silent_node_is_not_reported_as_checked(computes: MemoryCloud) -> None:
-    deploy_untried(computes, OPTION, 5)
+    deploy_unverified(computes, OPTION, 5)
     computes.nodes["2"].is_reachable = False
     assert run_job(computes) == ["1", "3"]
 
@@ -159,7 +159,7 @@ def test_slowly_crashing_daemon_is_noticed_and_repaired(
 
     for node in controllers.nodes.values():
         node.start(SCHEDULER)
-    deploy_untried(controllers, OPTION, FATAL)
+    deploy_unverified(controllers, OPTION, FATAL)
     for node in controllers.nodes.values():
         node.restart(SCHEDULER)
     controllers.bus.on_call = crash_when_due
@@ -167,7 +167,7 @@ def test_slowly_crashing_daemon_is_noticed_and_repaired(
         with pytest.raises(ServiceStoppedError, match="nodes 1, 2, 3"):
             run_job(controllers)
     else:
-        controllers.tracker.record_untried(dict.fromkeys("123"))  # As if 0.1.2 had run the stage.
+        controllers.tracker.record_unverified(dict.fromkeys("123"))  # As if 0.1.2 had run the stage.
     controllers.override(OPTION, 5, "123")
     report = controllers.deploy()
     assert (report.errors, report.deployed_ids) == ((), ("1", "2", "3"))
@@ -198,7 +198,7 @@ class TestWithStages:
         for _ in range(2):
             fuel.engine.deploy_changes(force=True)
         (message,) = self.list_messages(fuel)
-        assert f"nodes 2, 3 that no rollout has tried there: {self.KEY} (by {change.author})" in message
+        assert f"that no rollout has verified on nodes 2, 3: {self.KEY} (by {change.author})" in message
         assert "Tr0ub4dor" not in message
 
     def test_change_that_has_passed_a_rollout_is_not_announced(self, fuel: FuelCloud) -> None:
@@ -240,7 +240,7 @@ class TestWithStages:
         assert fuel.env.deploy().exit_code == ExitCode.PARTIAL
         assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [4, 4, 4]
 
-    def test_new_node_blames_only_the_untried_option_which_stays_under_observation(self, fuel: FuelCloud) -> None:
+    def test_new_node_blames_only_the_unverified_option_which_stays_under_observation(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(self.KEY, 4, role="compute")
         fuel.deploy()
         for node_id in (2, 3, fuel.add_new_node("compute")):

@@ -1,1 +1,1 @@
-"""Step 2 of a rollout: run a batch on its nodes, with the tasks of Fuel or directly, and deal with its failure."""
+"""Step 2 of a rollout: apply a batch by running Fuel tasks or writing service options, and handle failures."""

@@ -1,7 +1,8 @@
-"""Block a rollout's change before the first batch, and admit it to one batch at a time (U39).
+"""Block a change on all nodes when its rollout starts, and then unblock it for one batch at a time (U39).
 
-``core.overrides.attempts`` has the life cycle of the record. Only the first step is needed for safety: if a later one
-fails or never runs, the change stays blocked on all nodes whose batch has not started.
+This state is stored in an *attempt* record, whose life cycle is described in ``core.overrides.attempts``. Safety
+depends only on the initial blocking. If a later step fails or never runs, the change remains blocked on all nodes whose
+batch has not started.
 """
 
 from __future__ import annotations
@@ -17,27 +18,28 @@ from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
-from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker, find_likely_causes
+from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, find_likely_causes
 from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import Failure
-from configdb_sync.core.overrides.tracking.states import UntriedChange
+from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.errors import ConfigDBSyncError, UnsafeError
 
 
 def check_retry(rollout: Rollout) -> None:
-    """Raise ``UnsafeError`` if a retry lacks the check that one of its values has failed."""
+    """Raise ``UnsafeError`` if a value that failed the ``--check`` command is retried without ``--check``."""
     plan = rollout.report.plan
     labels = [failure.label for failure in plan.failures if failure.has_failed_command]
     if plan.is_retry and labels and rollout.is_probe_missing:
-        raise UnsafeError(f"{labels[0]} has failed the command of `check`", hint=MISSING_PROBE_HINT)
+        raise UnsafeError(f"{labels[0]} previously failed the `check` command", hint=MISSING_PROBE_HINT)
 
 
 def begin_attempt(rollout: Rollout, plan: RolloutPlan) -> None:
-    """Block the change of a confirmed plan on all nodes except its ``first_ids``. Raises ``ConfigDBSyncError``."""
+    """Block the planned changes on all nodes except ``plan.first_ids``. Raises ``ConfigDBSyncError``."""
     if plan.is_noop:
         return
-    # A key that needs no batch may depend on one that does, as when a mapping replaces the rule on one of its options.
+    # Also block the keys that do not need a batch, because they may depend on a key that does. This happens when a rule
+    # on a mapping replaces a rule on one option inside that mapping.
     settled = plan.settled.keys
     keys = index_digests({node_id: (*node_keys, *settled.get(node_id, ())) for node_id, node_keys in plan.keys.items()})
     request = AttemptRequest(
@@ -48,7 +50,7 @@ def begin_attempt(rollout: Rollout, plan: RolloutPlan) -> None:
 
 
 def admit_batch(rollout: Rollout, batch: Batch) -> None:
-    """Let the nodes of a batch have the change. Raises ``ConfigDBSyncError``."""
+    """Unblock the planned changes on the nodes of a batch. Raises ``ConfigDBSyncError``."""
     plan = rollout.report.plan
     if not plan.is_noop:
         request = AttemptRequest(lambda editor: editor.admit(batch.keys, is_retry=plan.is_retry), node_ids=batch.keys)
@@ -56,9 +58,10 @@ def admit_batch(rollout: Rollout, batch: Batch) -> None:
 
 
 def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
-    """Record which nodes have passed, and release the change if the rollout has succeeded. Errors are only reported.
+    """Record which nodes passed their checks, and unblock the change if the rollout succeeded.
 
-    ``is_final`` is false if the rollout has only finished the open batch of an earlier one so far.
+    Errors are added to the report instead of being raised. Pass ``is_final=False`` after completing a batch that an
+    earlier rollout left unfinished, when the current rollout is still to run.
     """
     report = rollout.report
     is_complete = not (report.errors or report.undeployed or report.unstarted_ids or report.is_declined)
@@ -77,9 +80,13 @@ def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
         )
         blocked = rollout.target.change_attempts(request)
     except ConfigDBSyncError as error:
-        # After any other ending, the change is meant to stay blocked, and the cause has been reported.
+        # If the rollout did not succeed, the change should remain blocked anyway, and the cause is already reported.
         if has_succeeded:
-            rollout.add_errors(RolloutFailedError(f"the change is still blocked: {error.message}", hint=RETRY_HINT))
+            rollout.add_errors(
+                RolloutFailedError(
+                    f"the rollout succeeded, but the change is still blocked: {error.message}", hint=RETRY_HINT
+                )
+            )
         return
     retried = [failure for failure in blocked.failures if report.plan.is_retry and failure in report.plan.failures]
     rollout.report = replace(report, failures=(*report.failures, *retried), unfinished_keys=blocked.unfinished_keys)
@@ -92,29 +99,34 @@ def record_failure(
     passed_ids: Collection[str] = (),
     failed_tasks: Mapping[str, str] | None = None,
 ) -> None:
-    """If a batch has failed, record that its change needs a correction or a retry.
+    """If a batch failed, record that its change must be corrected or explicitly retried.
 
-    ``down`` has the health items that its check has found down, and ``failed_tasks`` the name of a task that has
-    failed, both by node ID. Errors are only reported, so that a rollback follows.
+    Errors are added to the report instead of being raised, so that they do not prevent a rollback.
+
+    Args:
+        down: The health items that were found down after the batch, by node ID.
+        passed_ids: The nodes in the batch that passed their checks.
+        failed_tasks: The name of a failed Fuel task, by node ID.
     """
     failure = build_failure(batch.node_ids, down, rollout.health.clock.now(), failed_tasks)
     if failure is None:
         return
-    given_by_fuel = {
+    applied_by_fuel = {
         node_id: [key for key in batch.keys[node_id] if key.was_read and not key.was_deployed]
         for node_id in failure.node_ids
     }
-    # A key that the daemons were running with before the batch has been tried, and is unlikely to be the cause.
+    # A value that the daemons were already using before the batch is unlikely to have caused the failure.
     staged_keys = {
-        (node_id, key.key) for node_id, change in rollout.tracker.list_untried().items() for key in change.keys
+        (node_id, key.key) for node_id, change in rollout.tracker.list_unverified().items() for key in change.keys
     }
-    untried = {
+    unverified = {
         node_id: {key.path: key.digest for key in keys if (node_id, key.path) in staged_keys and not key.is_in_use}
-        for node_id, keys in given_by_fuel.items()
+        for node_id, keys in applied_by_fuel.items()
     }
-    given, withdrawn_ids = index_digests(given_by_fuel), batch.keys.keys() - passed_ids
+    applied, withdrawn_ids = index_digests(applied_by_fuel), batch.keys.keys() - passed_ids
     request = replace(
-        build_block_request(failure, given), edit=lambda editor: editor.fail(failure, withdrawn_ids, given, untried)
+        build_block_request(failure, applied),
+        edit=lambda editor: editor.fail(failure, withdrawn_ids, applied, unverified),
     )
     try:
         blocked = rollout.target.change_attempts(request)
@@ -125,8 +137,8 @@ def record_failure(
     failures = tuple(value for value in blocked.failures if value.time == failure.time)
     rollout.report = replace(rollout.report, failures=failures)
     rollout.services.notes += [
-        (node_id, f"{format_key(key.key)} is not blocked, because the nodes had it before this rollout")
-        for node_id, node_keys in given_by_fuel.items()
+        (node_id, f"{format_key(key.key)} is not blocked, because it was applied before this rollout")
+        for node_id, node_keys in applied_by_fuel.items()
         for key in node_keys
         if all(value.key != key.path for value in blocked.values)
     ]
@@ -138,7 +150,7 @@ def build_failure(
     now: datetime,
     failed_tasks: Mapping[str, str] | None = None,
 ) -> Failure | None:
-    """Return why the nodes of a batch have failed, or None if none has. See ``record_failure`` for the arguments."""
+    """Return the failure record for a batch, or None if no node failed. See ``record_failure`` for the arguments."""
     harmed_peer_id = min(down.keys() - node_ids, default=None)
     reasons = {}
     for node_id in node_ids:
@@ -149,7 +161,7 @@ def build_failure(
         elif harmed_peer_id:
             reasons[node_id] = f"down on node {harmed_peer_id}: {format_names(sorted(down[harmed_peer_id]))}"
         elif node_id in down:
-            reasons[node_id] = "the rollout's own check command failed"
+            reasons[node_id] = "the rollout's check command failed"
     if not reasons:
         return None
     first_reason = next(iter(reasons.values()))
@@ -158,24 +170,29 @@ def build_failure(
 
 
 def build_block_request(failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> AttemptRequest:
-    """Return the request for ``AttemptEditor.block``, which blocks keys that Fuel has given to the nodes."""
+    """Build a request to block keys that Fuel has already applied to the nodes. See ``AttemptEditor.block``."""
     reason = f"a change failed on {format_node_ids(failure.node_ids)}"
     return AttemptRequest(
         lambda editor: editor.block(failure, keys, new_ids), _list_top_level(keys), failure_reason=reason
     )
 
 
-def block_untried(
-    checker: UntriedChecker, changes: Mapping[str, UntriedChange], change_attempts: Callable[[AttemptRequest], object]
+def block_failed_unverified(
+    checker: UnverifiedChangeChecker,
+    changes: Mapping[str, UnverifiedChange],
+    change_attempts: Callable[[AttemptRequest], object],
 ) -> Failure | None:
-    """Check the nodes that have untried ``changes``. If a daemon is down, block the likely cause and say why (U42)."""
+    """Check the nodes on which Fuel deployed changes outside a rollout (U42).
+
+    If a daemon is down, block the keys that probably caused the outage and return the failure. Otherwise return None.
+    """
     down = checker.record_outages(changes)
     failure = build_failure(sorted(down, key=natural_sort_key), down, checker.health.clock.now())
     if failure is not None:
-        reason = f"{failure.reason}; Fuel deployed this change untried, so it is the likely cause"
+        reason = f"{failure.reason}; Fuel deployed this change outside a rollout, so it is the likely cause"
         causes = find_likely_causes(changes, down)
         change_attempts(build_block_request(replace(failure, reason=reason), causes, checker.tracker.list_new_ids()))
-        checker.tracker.record_untried(dict.fromkeys(down))
+        checker.tracker.record_unverified(dict.fromkeys(down))
     return failure
 
 
@@ -189,9 +206,10 @@ def _list_top_level(keys: KeyDigests) -> frozenset[str]:
 
 
 def remove_from_files(rollout: Rollout) -> None:
-    """Sync the nodes whose files still have a change that has failed in this rollout.
+    """Sync the nodes whose Hiera files still contain a change that failed in this rollout.
 
-    A stage would do that too, but tasks that are run by hand have no stage.
+    The plugin's stages would remove the change during the next deployment, but they do not run when an operator starts
+    individual tasks manually.
     """
     if not rollout.report.failures:
         return

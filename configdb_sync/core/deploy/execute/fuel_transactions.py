@@ -1,6 +1,7 @@
-"""Start and follow Nailgun's transactions, and check that it is safe to start one (U34).
+"""Start and monitor Nailgun transactions (deployment runs), and check that starting one is safe (U34).
 
-A request is recorded before it is sent. However the process ends, the next call finds the transaction and follows it.
+Each request is recorded in the rollout journal before it is sent. If the process dies, the next rollout can therefore
+find the transaction and resume monitoring it.
 """
 
 from __future__ import annotations
@@ -46,12 +47,12 @@ from configdb_sync.fuel.nailgun.transactions import (
 )
 
 PENDING_SECONDS = 900.0
-"""How long a transaction may wait for its start. Nailgun needs some minutes to prepare one for a large cloud."""
+"""How long to wait for a transaction to start. In a large cloud, Nailgun needs several minutes to prepare it."""
 
 _POLL_SECONDS = 2.0
 
 _PROGRESS_SECONDS, _PROGRESS_NODE_COUNT = 10.0, 3
-"""How often the history is read for the progress, and for how many nodes. It has hundreds of rows for each."""
+"""How often to measure progress, and how many nodes to sample. Nailgun's task history has hundreds of rows per node."""
 
 
 @dataclass(frozen=True)
@@ -64,7 +65,7 @@ class FuelTransactions:
     clock: Clock
 
     def check_idle(self) -> None:
-        """Raise ``BusyError`` during a transaction."""
+        """Raise ``BusyError`` if a Nailgun transaction is running in the environment."""
         if running := self.nailgun.list_running_transactions(self.environment_id):
             raise BusyError(
                 f"transaction {running[0].id} ({running[0].name}) is running in environment {self.environment_id}",
@@ -72,7 +73,7 @@ class FuelTransactions:
             )
 
     def find_saved_changes(self) -> SavedChanges:
-        """Return what was saved in Fuel but not deployed."""
+        """Return the changes that were saved in Fuel but not deployed."""
         changes = self.nailgun.list_undeployed_changes(self.environment_id)
         nodes = self.nailgun.list_nodes(self.environment_id) if changes else ()
         return SavedChanges.build(self.environment_id, changes, nodes)
@@ -88,7 +89,7 @@ class FuelTransactions:
             )
 
     def list_warnings(self, plan: RolloutPlan) -> list[str]:
-        """Return what would delay, prevent or add to a rollout now."""
+        """Return warnings about current conditions that would delay or prevent a rollout, or deploy extra changes."""
         if self.journal.load().open_batch is not None:
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
@@ -103,7 +104,7 @@ class FuelTransactions:
         return saved.list_warnings()
 
     def find_conditions(self) -> dict[str, NodeCondition]:
-        """Return the condition of each node of the environment, by ID."""
+        """Return the status of each node according to Nailgun and the rollout journal, by node ID."""
         entry = self.journal.load()
         open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
         unchecked_ids = {*entry.unrestored, *(entry.open_batch.batch.keys if entry.open_batch else ())}
@@ -126,13 +127,13 @@ class FuelTransactions:
         """Return the ID of the newest transaction, or 0."""
         return get_next_id(self.nailgun.list_transactions(self.environment_id)) - 1
 
-    def has_deployed_since(self, request: OpenBatch) -> bool:
-        """Return whether Fuel has run a task on one of a direct batch's nodes since that batch began."""
+    def has_deployed_since(self, open_batch: OpenBatch) -> bool:
+        """Return whether Fuel has run a task on any node of the given batch since the batch started."""
         return any(
             run.status != TaskStatus.SKIPPED
             for transaction in self.nailgun.list_transactions(self.environment_id)
-            if transaction.id > request.previous_id and transaction.is_real_deployment
-            for run in self.nailgun.get_task_runs(transaction, request.batch.node_ids)
+            if transaction.id > open_batch.previous_id and transaction.is_real_deployment
+            for run in self.nailgun.get_task_runs(transaction, open_batch.batch.node_ids)
         )
 
     def start(
@@ -144,9 +145,12 @@ class FuelTransactions:
         noop: bool,
         has_saved_changes: bool = False,
     ) -> OpenBatch:
-        """Have Nailgun deploy a batch. Raises ``RunRefusedError`` and ``RunOutcomeUnknownError``."""
-        request = OpenBatch(batch, services, noop, self.find_last_id(), has_saved_changes=has_saved_changes)
-        self.save(request)
+        """Request a deployment of the batch from Nailgun, and record it in the rollout journal.
+
+        Raises ``RunRefusedError`` or ``RunOutcomeUnknownError``.
+        """
+        open_batch = OpenBatch(batch, services, noop, self.find_last_id(), has_saved_changes=has_saved_changes)
+        self.save(open_batch)
         failpoints.hit("transaction-recorded")
         try:
             transaction = self.nailgun.run_tasks(self.environment_id, batch.node_ids, None, noop=noop)
@@ -154,9 +158,11 @@ class FuelTransactions:
             self.save(None)
             raise replace(error, message=mask_message(error.message, masker)) from None
         except RunOutcomeUnknownError as error:
-            raise replace(error, hint=f"{RETRY_HINT}; it follows the transaction if there is one") from None
+            raise replace(
+                error, hint=f"{RETRY_HINT}; if the transaction did start, the rollout will resume it"
+            ) from None
         failpoints.hit("transaction-requested")
-        started = replace(request, id=transaction.id)
+        started = replace(open_batch, id=transaction.id)
         try:
             self.save(started)
         except StateError as error:
@@ -168,34 +174,37 @@ class FuelTransactions:
         return started
 
     def follow(
-        self, request: OpenBatch, masker: Masker, on_progress: Callable[[TransactionResult], None]
+        self, open_batch: OpenBatch, masker: Masker, on_progress: Callable[[TransactionResult], None]
     ) -> TransactionResult | None:
-        """Wait for a transaction to end, and return its result, or None if Nailgun has no such transaction.
+        """Wait for a transaction to finish and return its result, or None if Nailgun has no such transaction.
 
-        Raises ``RolloutFailedError`` if it does not start in time. It then stays open, because it still might.
+        Raises ``RolloutFailedError`` if the transaction does not start in time. The batch then remains in the journal,
+        because the transaction may still start later.
         """
         deadline, has_started = self.clock.monotonic() + PENDING_SECONDS, False
         progress, next_measurement = 0, self.clock.monotonic()
-        while (transaction := self._find_transaction(request)) and transaction.is_running:
+        while (transaction := self._find_transaction(open_batch)) and transaction.is_running:
             if not has_started:
-                # From Fuel 9.1 on, the parent is "running" at once, and only its child waits.
+                # Since Fuel 9.1, the parent transaction is "running" immediately, even while its child is pending.
                 owner = self.nailgun.find_history_owner(transaction)
                 has_started = owner is not None and owner.status != "pending"
             if has_started and self.clock.monotonic() >= next_measurement:
-                progress = max(progress, self._measure_progress(transaction, request.batch))
+                progress = max(progress, self._measure_progress(transaction, open_batch.batch))
                 next_measurement = self.clock.monotonic() + _PROGRESS_SECONDS
             on_progress(TransactionResult(transaction.id, transaction.status, progress=progress))
             if not has_started and self.clock.monotonic() > deadline:
                 raise RolloutFailedError(
                     f"transaction {transaction.id} has not started after {PENDING_SECONDS / 60:.0f} minutes",
-                    hint="see /var/log/nailgun/app.log, and check that Astute is running; to give up, run"
-                    f" `fuel task --delete --force --task {transaction.id}`; then {RETRY_HINT}",
+                    hint="see /var/log/nailgun/app.log, and check that Astute is running. To give up waiting, run"
+                    f" `fuel task --delete --force --task {transaction.id}`. Then {RETRY_HINT}",
                 )
             self.clock.sleep(_POLL_SECONDS)
         if transaction is None:
             return None
-        batch = request.batch
-        runs = self.nailgun.get_task_runs(transaction, [*batch.node_ids, MASTER_UID], include_summary=request.is_noop)
+        batch = open_batch.batch
+        runs = self.nailgun.get_task_runs(
+            transaction, [*batch.node_ids, MASTER_UID], include_summary=open_batch.is_noop
+        )
         tasks = build_task_results(batch, runs, masker, is_noop=transaction.is_dry_run)
         message = mask_message(transaction.message, masker) if transaction.status == "error" else ""
         all_transactions = self.nailgun.list_transactions(self.environment_id)
@@ -213,26 +222,26 @@ class FuelTransactions:
         return result
 
     def _measure_progress(self, transaction: Transaction, batch: Batch) -> int:
-        """Return how many percent of a running transaction's tasks have ended, but at most 99.
+        """Return the percentage of finished tasks in a running transaction, capped at 99.
 
-        Nailgun's own figure is the average of the whole environment. In that, the nodes outside the batch count as
-        done, and one within it may not count at all until its first task has ended.
+        The progress that Nailgun reports is not useful here, because it is averaged over the whole environment. It
+        treats nodes outside the batch as done, and may ignore a node in the batch until its first task has finished.
         """
         runs = self.nailgun.get_task_runs(transaction, batch.node_ids[:_PROGRESS_NODE_COUNT])
         ended_count = sum(run.status not in {TaskStatus.PENDING, TaskStatus.RUNNING} for run in runs)
         return min(100 * ended_count // len(runs), 99) if runs else 0
 
-    def forget(self, request: OpenBatch, history_id: int) -> None:
-        """Delete a transaction that has ended, so that Fuel still takes its saved changes for undeployed (U39).
+    def forget(self, open_batch: OpenBatch, history_id: int) -> None:
+        """Delete a finished transaction, so that Fuel continues to treat saved changes as undeployed (U39).
 
-        ``history_id`` is the result of ``find_history_id``. Raises ``RolloutFailedError`` if Fuel may skip a change
-        all the same.
+        ``history_id`` is the result of ``find_history_id``. Raises ``RolloutFailedError`` if the transaction could not
+        be deleted in time, in which case Fuel may skip a saved change.
         """
         try:
-            if request.id is None:
-                reason = "its ID was lost"  # The one that was found may be someone else's.
+            if open_batch.id is None:
+                reason = "its ID was lost"  # A transaction found without its ID may belong to someone else.
             else:
-                self.nailgun.delete_transaction(request.id)
+                self.nailgun.delete_transaction(open_batch.id)
                 transactions = self.nailgun.list_transactions(self.environment_id)
                 if not any(other.id > history_id and other.is_real_deployment for other in transactions):
                     return
@@ -240,28 +249,32 @@ class FuelTransactions:
         except (NailgunError, AccessError) as error:
             reason = error.message
         raise RolloutFailedError(
-            f"Fuel may skip changes that were saved before the tasks of {format_node_ids(request.batch.node_ids)},"
-            f" because their transaction could not be deleted in time: {reason}",
-            hint=f"to deploy them everywhere, run `fuel2 env redeploy {self.environment_id}`",
+            "Fuel may skip changes that were saved before the deployment of"
+            f" {format_node_ids(open_batch.batch.node_ids)}. The rollout prevents this by deleting its transaction"
+            f" from Fuel's history, but the transaction could not be deleted in time: {reason}",
+            hint=f"to deploy the changes on all nodes, run `fuel2 env redeploy {self.environment_id}`",
         )
 
-    def _find_transaction(self, request: OpenBatch) -> Transaction | None:
-        """Return a request's transaction. If the response was lost, that can only be the next one."""
-        if request.id is not None:
-            return self.nailgun.get_transaction(request.id)
+    def _find_transaction(self, open_batch: OpenBatch) -> Transaction | None:
+        """Return the Nailgun transaction for a batch, or None.
+
+        If the response containing the ID was lost, the only candidate is the first transaction after ``previous_id``.
+        """
+        if open_batch.id is not None:
+            return self.nailgun.get_transaction(open_batch.id)
         transactions = self.nailgun.list_transactions(self.environment_id)
-        candidate = next((other for other in transactions if other.id > request.previous_id), None)
+        candidate = next((other for other in transactions if other.id > open_batch.previous_id), None)
         return candidate if candidate and (candidate.has_history or candidate.name == PARENT_NAME) else None
 
     def find_history_id(self, transaction_id: int) -> int:
-        """Return the ID of the child that has a transaction's history, or else its own."""
+        """Return the ID of the child transaction that holds the task history, falling back to ``transaction_id``."""
         transaction = self.nailgun.get_transaction(transaction_id)
         owner = transaction and self.nailgun.find_history_owner(transaction)
         return owner.id if owner else transaction_id
 
-    def save(self, request: OpenBatch | None) -> None:
-        """Record the open batch, or that there is none."""
-        self.journal.save(replace(self.journal.load(), open_batch=request))
+    def save(self, open_batch: OpenBatch | None) -> None:
+        """Record the batch in progress in the rollout journal. Pass None to clear it."""
+        self.journal.save(replace(self.journal.load(), open_batch=open_batch))
 
 
 def _get_obstacle(node: NailgunNode, *, is_ours: bool) -> str | None:

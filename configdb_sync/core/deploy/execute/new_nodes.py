@@ -1,10 +1,11 @@
-"""Have the services of a node that Fuel has just installed read their options (U38).
+"""Restart the services on newly installed nodes, so that they read their overridden options (U38).
 
-Fuel writes an option that no manifest declares after it has started the service. On a node that is in use, only
-``deploy`` may restart that service. A new node has no instances yet, so the last stage starts this. A new controller
-already serves requests, so it waits for ``deploy``, which checks its peers first.
+If no Puppet manifest declares an option, Fuel writes it only after starting the service, so a restart is required.
+Normally only ``deploy`` may restart services. A new node does not host instances yet, so the ``post`` stage starts a
+background job for the restart. New controllers are excluded because they already serve requests. They are left to
+``deploy``, which checks the other controllers first.
 
-The same background job checks the deployed nodes that got an untried change. See ``verify.unverified_changes``.
+The same job checks existing nodes on which Fuel deployed a change outside a rollout. See ``verify.unverified_changes``.
 """
 
 from __future__ import annotations
@@ -15,18 +16,28 @@ from dataclasses import dataclass
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
-from configdb_sync.core.deploy.execute.admission import block_untried, build_block_request, build_failure, index_digests
+from configdb_sync.core.deploy.execute.admission import (
+    block_failed_unverified,
+    build_block_request,
+    build_failure,
+    index_digests,
+)
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
-from configdb_sync.core.deploy.prepare.preflight_results import Replies, drop_keys, find_ignored_keys, list_questions
+from configdb_sync.core.deploy.prepare.preflight_results import (
+    Replies,
+    drop_keys,
+    find_ignored_keys,
+    list_option_queries,
+)
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker
+from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
-from configdb_sync.core.overrides.tracking.states import UntriedChange
+from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nodes.option_facts import ENABLED_BACKENDS
 
@@ -35,7 +46,7 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class NewNodeFinisher:
-    """Restarts the services of new nodes, and records the result. ``change_attempts`` is as in ``RolloutTarget``."""
+    """Restarts the services on new nodes, and records the result. See ``RolloutTarget`` for ``change_attempts``."""
 
     tracker: DeploymentTracker
     journal: RolloutJournal
@@ -43,25 +54,29 @@ class NewNodeFinisher:
     health: HealthMonitor
     change_attempts: Callable[[AttemptRequest], object]
 
-    def check_untried(self, changes: Mapping[str, UntriedChange]) -> list[str]:
-        """Check the deployed nodes to which Fuel has given untried changes, and return those that respond (U42).
+    def check_unverified(self, changes: Mapping[str, UnverifiedChange]) -> list[str]:
+        """Check the existing nodes on which Fuel deployed changes outside a rollout (U42).
 
-        If a daemon crashes or has died, this blocks the change and raises ``ServiceStoppedError``. It restarts nothing.
+        Returns the IDs of the nodes that responded. If a daemon is crashing or has stopped, this method blocks the
+        change and raises ``ServiceStoppedError``. No service is restarted.
         """
-        checker = UntriedChecker(self.tracker, self.journal, self.health)
-        if failure := block_untried(checker, changes, self.change_attempts):
+        checker = UnverifiedChangeChecker(self.tracker, self.journal, self.health)
+        if failure := block_failed_unverified(checker, changes, self.change_attempts):
             raise ServiceStoppedError(
-                f"Fuel has deployed an untried change, which failed {failure.circumstances}",
-                hint="`configdb-sync status` names the change. Correct it, and run `configdb-sync deploy`",
+                f"Fuel deployed an unverified change, which failed {failure.circumstances}",
+                hint="`configdb-sync status` shows the change. Correct it, and run `configdb-sync deploy`",
             )
-        silent_ids = {node_id for node_id, change in self.tracker.list_untried().items() if not change.is_checked}
+        silent_ids = {node_id for node_id, change in self.tracker.list_unverified().items() if not change.is_checked}
         return sorted(changes.keys() - silent_ids, key=natural_sort_key)
 
     def finish(self, nodes: Mapping[str, NodeChanges]) -> list[str]:
-        """Take one node, and then the others. Return their IDs. Raises ``RolloutFailedError`` and ``BusError``."""
+        """Write the options on new nodes, and restart the services on one node first and then on the rest.
+
+        Returns the IDs of the processed nodes. Raises ``RolloutFailedError`` or ``BusError``.
+        """
         nodes = self._drop_ignored_keys(nodes)
         keys = {
-            node_id: tuple(key for key in changes.keys if not find_key_obstacle([key], changes.wanted_options))
+            node_id: tuple(key for key in changes.keys if not find_key_obstacle([key], changes.desired_options))
             for node_id, changes in nodes.items()
             if not CONTROL_PLANE.includes(changes.node) and not changes.is_pending
         }
@@ -76,18 +91,18 @@ class NewNodeFinisher:
         return node_ids
 
     def _drop_ignored_keys(self, nodes: Mapping[str, NodeChanges]) -> Mapping[str, NodeChanges]:
-        """Leave out the keys without effect, as a plan does. Only for Cinder must the service be asked about that."""
-        questions = {
-            node_id: list_questions(changes)
+        """Remove the keys that would have no effect. Only nodes with Cinder options need to be queried for this."""
+        queries = {
+            node_id: list_option_queries(changes)
             for node_id, changes in nodes.items()
-            if any(option.resource_type == ENABLED_BACKENDS.resource_type for option in changes.wanted_options)
+            if any(option.resource_type == ENABLED_BACKENDS.resource_type for option in changes.desired_options)
         }
-        if not questions or self.services.surveyor is None:
+        if not queries or self.services.inspector is None:
             return nodes
         roles = {node_id: changes.node.roles for node_id, changes in nodes.items()}
-        replies = Replies(questions, self.services.surveyor.survey(questions, roles))
+        replies = Replies(queries, self.services.inspector.inspect_options(queries, roles))
         remaining = dict(nodes)
-        for node_id in questions:
+        for node_id in queries:
             ignored_keys = find_ignored_keys(nodes[node_id], replies.get_facts(node_id))
             remaining[node_id] = drop_keys(nodes[node_id], ignored_keys)
         return remaining
@@ -111,7 +126,11 @@ class NewNodeFinisher:
             raise errors[0]
 
     def _select_suspects(self, batch: Batch) -> KeyDigests:
-        """Return the keys of failed nodes that are not deployed on any other node or, if there are none, all keys."""
+        """Return the keys that probably caused the failure on each node of the batch.
+
+        Values that are already deployed on another node are excluded. If that would exclude all of a node's keys, all
+        of them are returned.
+        """
         entries = (entry for keys in self.tracker.list_keys().values() for entry in keys)
         proven = {(entry.key, entry.deployed_digest) for entry in entries}
         suspects = {

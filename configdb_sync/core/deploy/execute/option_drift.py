@@ -1,10 +1,13 @@
-"""Find the deployed options that a service may no longer use, for the watch and for ``deploy`` (U38).
+"""Detect deployed service options that a service may no longer be using (U38).
 
-Either the service's file no longer has the option, or the file is right but a daemon may have read another version of
-it. The latter happens if one of Fuel's tasks writes its own value and restarts the daemon, because ``create_resources``
-then puts the override back without another restart.
+The ``watch`` and ``deploy`` commands use this module. It detects two cases:
 
-Such an option's key becomes undeployed again, so the status and the plan need no case of their own for it.
+- An *edit*: the configuration file no longer contains the overridden value.
+- A *reset*: the file is correct, but a daemon may have read a different version of it. This happens when a Fuel task
+  writes the base value and restarts the daemon, and ``create_resources`` then rewrites the override without another
+  restart.
+
+In both cases the key is marked as undeployed again, so the status and the rollout plan need no special handling.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_outdated_readers
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import WantedOption, list_wanted_options
+from configdb_sync.core.overrides.desired_options import DesiredOption, list_desired_options
 from configdb_sync.core.overrides.option_validation import is_ignored
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option, is_same_option
@@ -31,16 +34,19 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.transactions import Transaction
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionSurveyor
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspector
 from configdb_sync.fuel.nodes.services import NodeServices
 
 _LOG = logging.getLogger(__name__)
 
 
 class OptionEdit(NamedTuple):
-    """An option whose override a node may no longer use. ``entry`` is the tracked key.
+    """An overridden service option that a node may no longer be using.
 
-    If the file has the right value, ``daemons`` names those that may have started while it had another.
+    Attributes:
+        entry: The deployment record of the key that sets the option.
+        daemons: The daemons that may have started while the file contained a different value. Set only if the file is
+            correct now.
     """
 
     node_id: str
@@ -50,9 +56,9 @@ class OptionEdit(NamedTuple):
 
 
 def list_deployed_options(tracked: Deployments, node_ids: Collection[str] | None) -> dict[str, set[ServiceOption]]:
-    """Return the options of known files under the deployed keys, by ID of the nodes that have any.
+    """Return the deployed service options in known configuration files, by node ID.
 
-    ``node_ids`` are the nodes to look at, or None for all.
+    ``node_ids`` limits the result, and None means all nodes. Nodes without such options are omitted.
     """
     is_readable = cache(is_known_option)
     options_by_node = {}
@@ -67,10 +73,10 @@ def list_deployed_options(tracked: Deployments, node_ids: Collection[str] | None
 def mark_reset_options(
     tracker: DeploymentTracker, transactions: FuelTransactions, services: NodeServices, node_ids: Collection[str]
 ) -> list[OptionEdit]:
-    """Return the deployed options that Fuel's tasks may have taken from a daemon, and mark them as undeployed (U38).
+    """Find deployed options whose daemons Fuel may have restarted with another value, and mark them as undeployed.
 
-    The tasks must have ended on these nodes. This takes one request to each node that has a deployed option.
-    Raises ``ConfigDBSyncError``.
+    Call this function only after the Fuel tasks on these nodes have finished. It sends one request to each node that
+    has a deployed option, and returns the affected options. Raises ``ConfigDBSyncError``.
     """
     tracked = tracker.list_keys()
     files = _read_options(services, list_deployed_options(tracked, node_ids))
@@ -81,7 +87,7 @@ def mark_reset_options(
 
 @dataclass(frozen=True)
 class OptionEditFinder:
-    """Compares the services' files with the overrides. It needs no lock, and changes no node."""
+    """Compares service configuration files with the overrides. It does not need a lock or modify any node."""
 
     finder: ChangeFinder
     view: OverrideView
@@ -89,9 +95,10 @@ class OptionEditFinder:
     services: NodeServices
 
     def mark_edits(self, tracked: Deployments, options: Mapping[str, Collection[ServiceOption]]) -> list[OptionEdit]:
-        """Return the edits of ``options``, which are by node ID, and mark their keys as undeployed.
+        """Return the options that no longer match their overrides, and mark their keys as undeployed.
 
-        It takes one request per node, and skips those that are offline or being deployed. Raises ``ConfigDBSyncError``.
+        ``options`` contains the options to check, by node ID. One request is sent per node. Nodes that are offline or
+        being deployed are skipped. Raises ``ConfigDBSyncError``.
         """
         idle_options = {node_id: options[node_id] for node_id in self._list_idle_ids() if node_id in options}
         files = _read_options(self.services, idle_options)
@@ -122,10 +129,10 @@ class OptionEditFinder:
         ]
 
     def _list_suspects(self, tracked: Deployments, files: Mapping[str, NodeFacts]) -> list[Node]:
-        """Return the nodes that may have an edit.
+        """Return the nodes on which an option may have been edited.
 
-        Reading a node's data from ConfigDB is slow. So of the nodes with the same overrides and the same lines, one
-        clears all if each of its lines is a wanted one.
+        Reading a node's data from ConfigDB is slow, so nodes with identical overrides and option values are grouped. If
+        one node in a group has the desired values, the whole group is skipped.
         """
         groups = defaultdict(list)
         for node in self.view.inventory.nodes:
@@ -135,18 +142,19 @@ class OptionEditFinder:
         cleared_ids = set()
         for rendering in self._render((nodes[0] for nodes in groups.values()), {CONFIGURATION_KEY}):
             node_id = rendering.data.node.id
-            wanted = _list_settled_options(rendering, tracked[node_id])
-            if files[node_id].keys() <= wanted.keys() and not _list_differing_options(wanted, files[node_id]):
+            desired = _list_deployed_values(rendering, tracked[node_id])
+            if files[node_id].keys() <= desired.keys() and not _list_differing_options(desired, files[node_id]):
                 cleared_ids.add(node_id)
         return [node for nodes in groups.values() if nodes[0].id not in cleared_ids for node in nodes]
 
     def _find_on_node(self, rendering: Rendering, keys: NodeKeys, facts: NodeFacts) -> Iterator[OptionEdit]:
         node_id, entries = rendering.data.node.id, {entry.key: entry for entry in keys}
-        wanted = _list_settled_options(rendering, keys)
-        for option in _list_differing_options(wanted, facts):
-            # Where only Fuel's tasks write options, a rollout accepts a file that no daemon on the node reads.
+        desired = _list_deployed_values(rendering, keys)
+        for option in _list_differing_options(desired, facts):
+            # On nodes where only Fuel tasks may write options, a rollout tolerates a differing file that no daemon
+            # reads. Do not report such a file as edited.
             if facts[option].readers or not self.finder.find_data_obstacle(rendering, self.view.base_masker):
-                yield OptionEdit(node_id, entries[wanted[option].key], option)
+                yield OptionEdit(node_id, entries[desired[option].key], option)
 
     def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
         rule_set = self.view.read_rules()
@@ -154,9 +162,12 @@ class OptionEditFinder:
 
 
 def _read_options(services: NodeServices, options: Mapping[str, Collection[ServiceOption]]) -> dict[str, NodeFacts]:
-    """Return what the readable files have for some options, by node ID. A node that fails is only logged."""
+    """Read the given options from the configuration files, and return the results by node ID.
+
+    Unreadable files are skipped. Node failures are logged instead of being raised.
+    """
     files: dict[str, NodeFacts] = {}
-    for node_id, result in OptionSurveyor(services).inspect(options).items():
+    for node_id, result in OptionInspector(services).read_options(options).items():
         if isinstance(result, NodeError):
             _LOG.warning("cannot check the service options of node %s for edits: %s", node_id, result.message)
         elif readable := {
@@ -173,7 +184,7 @@ def _mark_undeployed(tracker: DeploymentTracker, edits: Iterable[OptionEdit]) ->
 def _find_resets(
     tracked: Deployments, files: Mapping[str, NodeFacts], transactions: FuelTransactions
 ) -> Iterator[OptionEdit]:
-    """Yield the deployed options with a daemon that started during a deployment, before that changed their file."""
+    """Yield the deployed options for which a Fuel deployment first started a daemon and then modified its file."""
     if not any(list_outdated_readers(facts) for node_facts in files.values() for facts in node_facts.values()):
         return
     history = transactions.nailgun.list_transactions(transactions.environment_id)
@@ -189,10 +200,10 @@ def _find_resets(
 
 
 def _list_changing_types(keys: NodeKeys) -> set[str]:
-    """Return the resource types of the undeployed changes that Fuel's tasks have been given.
+    """Return the resource types of options that Fuel tasks have received but that are not deployed yet.
 
-    Fuel writes a new option after it has restarted the service. That explains why the file is newer than its daemons,
-    and the rollout of that option will restart them anyway.
+    Fuel writes a new option after restarting the service, so these files are expected to be newer than their daemons.
+    The rollout of the new option will restart the daemons anyway.
     """
     changed_entries = (entry for entry in keys if entry.used_digests != {entry.deployed_digest})
     return {option.resource_type for entry in changed_entries for option in entry.options | entry.dropped_options}
@@ -209,7 +220,10 @@ def _list_early_daemons(facts: OptionFacts, deployments: Sequence[Transaction]) 
 
 
 def _is_same_deployment(deployments: Sequence[Transaction], earlier: float, later: float) -> bool:
-    """Return whether two moments belong to one deployment. One that has failed is continued by the next."""
+    """Return whether two timestamps fall within the same deployment.
+
+    A failed deployment and the deployment that follows it are treated as one.
+    """
     for deployment in dropwhile(lambda other: not other.was_running_at(earlier), deployments):
         if deployment.was_running_at(later):
             return True
@@ -218,8 +232,8 @@ def _is_same_deployment(deployments: Sequence[Transaction], earlier: float, late
     return False
 
 
-def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceOption, WantedOption]:
-    """Return the wanted options for which no change is on its way to the node."""
+def _list_deployed_values(rendering: Rendering, keys: NodeKeys) -> dict[ServiceOption, DesiredOption]:
+    """Return the desired values of the options that are deployed on a node and have no outstanding change."""
     deployed_keys = {
         entry.key
         for entry in keys
@@ -227,21 +241,21 @@ def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceO
     }
     changing_options = {option for entry in keys if entry.key not in deployed_keys for option in entry.options}
     return {
-        option: wanted
-        for option, wanted in list_wanted_options(rendering).items()
-        if wanted.key in deployed_keys and option not in changing_options
+        option: desired
+        for option, desired in list_desired_options(rendering).items()
+        if desired.key in deployed_keys and option not in changing_options
     }
 
 
 def _summarize(item: tuple[ServiceOption, OptionFacts]) -> Hashable:
-    """Return all that decides whether an option has been edited."""
+    """Return a hashable summary of the facts that determine whether an option was edited."""
     option, facts = item
-    return option, facts.texts, frozenset(map(facts.find_winner, facts.readers))
+    return option, facts.texts, frozenset(map(facts.find_shadowing_lines, facts.readers))
 
 
-def _list_differing_options(wanted: Mapping[ServiceOption, WantedOption], facts: NodeFacts) -> list[ServiceOption]:
+def _list_differing_options(desired: Mapping[ServiceOption, DesiredOption], facts: NodeFacts) -> list[ServiceOption]:
     return [
         option
-        for option, (_, texts) in wanted.items()
+        for option, (_, texts) in desired.items()
         if option in facts and (not is_same_option(facts[option].texts, texts) or is_ignored(facts[option], texts, {}))
     ]

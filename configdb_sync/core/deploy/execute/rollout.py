@@ -1,4 +1,4 @@
-"""What the steps of one rollout work with, and what they have to report so far (U34). ``runner`` has the flow."""
+"""The context that all rollout steps share, including the report so far (U34). See ``runner`` for the control flow."""
 
 from __future__ import annotations
 
@@ -36,10 +36,10 @@ class RolloutListener:
         """Handle the start of a batch. ``number`` counts from 1 to ``count``."""
 
     def on_rollback(self, batch: Batch) -> None:
-        """Handle the start of a rollback. ``batch`` has the nodes that get their old lines back."""
+        """Handle the start of a rollback. ``batch`` contains the nodes whose previous options will be restored."""
 
     def on_health_wait(self, wait: HealthWait) -> None:
-        """Handle the current state of a wait for the nodes' services. Called every few seconds while it lasts."""
+        """Handle a progress update. Called every few seconds while the rollout waits for healthy services."""
 
     def on_progress(self, transaction: TransactionResult) -> None:
         """Handle the current state of a transaction. Called every few seconds, and when it has ended."""
@@ -50,19 +50,19 @@ class RolloutTarget(Protocol):
 
     @property
     def node_ids(self) -> Collection[str] | None:
-        """Their IDs, or None for all nodes."""
+        """The IDs of the selected nodes, or None for all nodes."""
 
     def plan(self) -> RolloutPlan:
-        """Return what is left to deploy."""
+        """Return a rollout plan for the changes that are not deployed yet."""
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
-        """Return what is left to deploy on some nodes, by node ID. Those that have left the environment are omitted."""
+        """Return the undeployed changes by node ID. Nodes that were removed from the environment are omitted."""
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
-        """Return the changes of the overrides behind some pairs of node ID and key. See ``revert_instructions``."""
+        """Return the history entries to undo in order to revert the given ``(node ID, key)`` pairs."""
 
-    def change_attempts(self, request: AttemptRequest, /) -> BlockedChanges:
-        """Record an event of the rollout with the rules. See ``OverrideEditor.change_attempts``."""
+    def change_attempts(self, open_batch: AttemptRequest, /) -> BlockedChanges:
+        """Update the stored record of blocked changes. See ``OverrideEditor.change_attempts``."""
 
     def refresh(self) -> None:
         """Bring the keys' status and the findings up to date."""
@@ -70,17 +70,18 @@ class RolloutTarget(Protocol):
 
 @dataclass
 class Rollout:
-    """One run of ``deploy``.
+    """The context of one ``deploy`` run.
 
     Attributes:
-        probe: The operator's own check, if any.
-        sync: Syncs the nodes with these IDs.
-        confirm: Asks the operator whether to carry a plan out.
+        probe: The ``--check`` command, if one was given.
+        sync: Syncs the nodes with the given IDs.
+        confirm: Asks the operator to confirm a plan.
         check_lock: Raises ``BusyError`` if the caller has lost the environment's rollout lock.
-        interruption: The request to stop, which may come at any time.
-        report: What to tell the operator if the rollout ends now. A batch is undeployed in it until it has passed.
-        begun_keys: The keys of the batches that have begun, by node ID. The way back starts from these.
-        has_started: Something has changed, so an error must be reported together with that instead of being raised.
+        interruption: Holds a stop request, which may arrive at any time.
+        report: The report to show if the rollout ends now. It lists a batch as undeployed until its checks pass.
+        begun_keys: The keys of all started batches, by node ID. The revert instructions are based on these keys.
+        has_started: Whether the rollout has changed anything. From then on, errors are added to the report instead of
+            being raised, so that the operator also sees the changes.
     """
 
     target: RolloutTarget
@@ -106,13 +107,13 @@ class Rollout:
         self.report = RolloutReport(RolloutPlan(self.transactions.environment_id))
 
     def add_errors(self, *errors: ConfigDBSyncError) -> None:
-        """Report errors. No further batch starts after one."""
+        """Add errors to the report. Any error prevents further batches from starting."""
         self.report = replace(self.report, errors=(*self.report.errors, *errors))
 
     def set_outcome(
         self, batch: Batch, remaining: Mapping[str, Collection[ChangedKey]], deployed_ids: Collection[str] = ()
     ) -> None:
-        """Replace what the report says about the nodes of a batch."""
+        """Update the report with the outcome of a batch. ``remaining`` contains the undeployed keys by node ID."""
         report = self.report
         undeployed = {node_id: keys for node_id, keys in report.undeployed.items() if node_id not in batch.keys}
         for node_id in sorted(remaining, key=natural_sort_key):
@@ -124,8 +125,8 @@ class Rollout:
         )
 
     def sync_nodes(self, node_ids: Collection[str]) -> list[str]:
-        """Sync some nodes, and return those whose files were not all brought up to date."""
-        report = replace(self.sync(node_ids), deployment=None)  # It would advise to deploy.
+        """Sync the given nodes, and return the IDs of the nodes that could not be synced completely."""
+        report = replace(self.sync(node_ids), deployment=None)  # Omit the sync's advice to run `deploy`.
         self.has_started = True
         self.report = replace(self.report, syncs=(*self.report.syncs, report))
         self.listener.on_sync_done(report)
@@ -133,15 +134,15 @@ class Rollout:
         return [node_id for node_id in node_ids if node_id not in synced_ids]
 
     def discard_copies(self, node_ids: Collection[str]) -> None:
-        """Have nodes delete the copies of their files that no way back needs any longer."""
+        """Delete the configuration file backups on the nodes that are no longer needed for a rollback or revert."""
         if node_ids:
             self.services.discard_saved_options(node_ids, self.tracker.list_keys())
 
     @property
     def is_probe_missing(self) -> bool:
-        """Whether this call has neither the operator's command nor a waiver for it."""
+        """Whether the rollout was started with neither ``--check`` nor ``--allow-stop check:command``."""
         return self.probe is None and not self.health.may_stop(PROBE_ITEM)
 
-    def lacks_probe(self, request: OpenBatch) -> bool:
-        """Return whether a batch began with the operator's command, and this call has neither that nor a waiver."""
-        return self.is_probe_missing and any(PROBE_ITEM in items for items in request.services.values())
+    def lacks_probe(self, open_batch: OpenBatch) -> bool:
+        """Return whether a batch was started with ``--check``, but this run neither repeats nor waives the check."""
+        return self.is_probe_missing and any(PROBE_ITEM in items for items in open_batch.services.values())

@@ -1,8 +1,11 @@
-"""Decide whether tasks may run while Fuel has changes that are saved but not deployed (U34, U39). No I/O.
+"""Decide whether a rollout may run tasks while Fuel has changes that are saved but not deployed (U34, U39).
 
-Such a run has two effects. Its nodes get the saved changes early, which cannot be helped. And Nailgun notes that its
-tasks have seen them, so Deploy Changes would skip those tasks on all other nodes. That note is the transaction's
-history, so ``FuelTransactions.forget`` deletes the transaction as soon as it has ended.
+Running tasks in this situation has two effects. First, the nodes in the batch receive the saved changes early, which is
+unavoidable. Second, Nailgun records in the transaction history that the tasks have applied the changes, so Deploy
+Changes would skip those tasks on all other nodes. To prevent the second effect, ``FuelTransactions.forget`` deletes the
+transaction as soon as it finishes.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -22,11 +25,11 @@ class UndeployedChangesError(UnsafeError):
 
 @dataclass(frozen=True)
 class SavedChanges:
-    """What Deploy Changes would deploy in an environment.
+    """The changes that are saved in Fuel and waiting for Deploy Changes.
 
     Attributes:
-        are_disruptive: They concern the networks or who is a controller. A node that gets those ahead of the others
-            may be cut off, or count a member that does not exist toward its quorum.
+        are_disruptive: Whether the changes affect the networks or the set of controllers. A node that receives such
+            changes before the other nodes may lose connectivity, or include a nonexistent member in its quorum.
     """
 
     environment_id: int
@@ -37,7 +40,7 @@ class SavedChanges:
     def build(
         cls, environment_id: int, changes: Sequence[UndeployedChange], nodes: Sequence[NailgunNode]
     ) -> SavedChanges:
-        """Return the saved changes, given Nailgun's list of them and its nodes."""
+        """Build an instance from Nailgun's list of undeployed changes and its node list."""
         names = [change.name if change.node is None else f"{change.name} of node {change.node}" for change in changes]
         moved_roles = {
             role
@@ -48,24 +51,30 @@ class SavedChanges:
         return cls(environment_id, tuple(names), has_networks or not moved_roles.isdisjoint(CONTROL_PLANE.roles))
 
     def check(self, *, is_repair: bool, is_allowed: bool) -> None:
-        """Raise ``UndeployedChangesError`` unless there are none, the operator consents, or a repair can bear them."""
+        """Raise ``UndeployedChangesError`` if saved changes prevent the rollout from running tasks.
+
+        Saved changes are accepted if the operator has allowed them. A rollout that repairs a failed node also accepts
+        them, unless they are disruptive.
+        """
         if not self.names or is_allowed or (is_repair and not self.are_disruptive):
             return
-        risk = ", which may cut them off from their cluster" if self.are_disruptive else ""
+        risk = ", which may cut the nodes off from their cluster" if self.are_disruptive else ""
         raise UndeployedChangesError(
             f"environment {self.environment_id} has changes that were saved in Fuel but not deployed:"
-            f" {format_names(self.names)}; the nodes that run tasks would get them early{risk}",
-            # Discarding saves the old values as one more change, and disables the UI's button.
-            hint=f"press Deploy Changes first; if Fuel shows none, run `fuel2 env deploy {self.environment_id}`. If a"
-            " repair cannot wait for that, give `allow_saved_changes`",
+            f" {format_names(self.names)}; redeployed nodes would receive these changes early{risk}",
+            # The hint includes a command because Fuel stores a discard as another change, but disables the Deploy
+            # Changes button.
+            hint=f"press Deploy Changes first; if Fuel shows no changes, run `fuel2 env deploy {self.environment_id}`."
+            " If a repair is urgent, use `allow_saved_changes`",
         )
 
     def list_warnings(self) -> list[str]:
-        """Return what the operator must know about a plan that runs tasks all the same."""
+        """Return the warnings for a plan that runs Fuel tasks despite the saved changes."""
         if not self.names:
             return []
         warning = (
-            f"the nodes that run tasks also get what was saved in Fuel but not deployed: {format_names(self.names)}."
-            " Their transactions are then deleted from Fuel's history, so that Deploy Changes skips none of it"
+            "redeployed nodes also receive the changes that were saved in Fuel but not deployed:"
+            f" {format_names(self.names)}. The rollout then deletes its transactions from Fuel's history, so that"
+            " Deploy Changes does not skip these changes"
         )
         return [warning]

@@ -1,7 +1,8 @@
-"""Do on the nodes what Fuel's tasks leave undone in a batch, or all that a direct batch needs (U34, U37, U38, U40).
+"""Write service options and restart daemons, either after Fuel tasks or instead of them (U34, U37, U38, U40).
 
-Fuel never removes a service option, and writes a new one after it has started the service. So each daemon that takes an
-option from a file must be seen to have started after that file was written. ``health`` then checks that it works.
+Fuel never removes a service option, and writes a new option only after starting the service. This module therefore
+ensures that each daemon that uses a changed option was started after its configuration file was written.
+``verify.health`` then checks that the daemon works.
 """
 
 from __future__ import annotations
@@ -34,39 +35,40 @@ from configdb_sync.core.overrides.service_options import (
 from configdb_sync.core.overrides.tracking.states import Deployments, list_kept_options, list_untouched_options
 from configdb_sync.errors import NodeError, SettingsError, UnsafeError
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program, is_daemon
-from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
-from configdb_sync.fuel.nodes.option_facts import OptionSurveyor
+from configdb_sync.fuel.nodes.option_definitions import OptionQuery
+from configdb_sync.fuel.nodes.option_facts import OptionInspector
 from configdb_sync.fuel.nodes.service_files import Daemon, group_titles
 from configdb_sync.fuel.nodes.services import NodeServices
 
 
 @dataclass
 class ServiceSupervisor:
-    """Changes the services of one rollout. Its methods raise ``BusError``.
+    """Writes options and restarts services during one rollout. Its methods may raise ``BusError``.
 
     Attributes:
-        nodes: None if the nodes are directories.
-        may_restart_agents: The operator accepts the traffic that a restart of the ``ROUTING_AGENTS`` loses.
-        surveyor: The one that the plan has used, so that no service is asked twice.
-        notes, unchecked: What it has done, and what it could not check, as pairs of node ID and text.
+        nodes: Access to the services on the nodes, or None if the nodes are local directories.
+        may_restart_agents: Whether the operator accepts the traffic loss caused by restarting the L3 and DHCP agents.
+        inspector: Inspects options on the nodes. It is shared with the planning step to avoid repeated queries.
+        notes: The actions taken, as ``(node ID, message)`` pairs.
+        unchecked: The checks that could not be performed, in the same format.
     """
 
     nodes: NodeServices | None
     may_restart_agents: bool = False
-    surveyor: OptionSurveyor | None = None
+    inspector: OptionInspector | None = None
     notes: list[tuple[str, str]] = field(default_factory=list)
     unchecked: list[tuple[str, str]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        if self.nodes and self.surveyor is None:
-            self.surveyor = OptionSurveyor(self.nodes)
+        if self.nodes and self.inspector is None:
+            self.inspector = OptionInspector(self.nodes)
 
     def check_lists(self, listed_options: Mapping[ServiceOption, str]) -> None:
-        """Raise ``SettingsError`` if Puppet would drop all but one of an option's values. See ``RolloutPlan``."""
+        """Raise ``SettingsError`` if an option has several values but Puppet can write only one."""
         if self.nodes is None:
             return
         for option, node_id in listed_options.items():
-            # If the node cannot tell, the watch still finds the lines missing after Fuel's next deployment.
+            # An inconclusive result is accepted. `watch` will detect any missing values after the next deployment.
             if self.nodes.check_list_support([node_id], option.resource_type)[node_id] is False:
                 raise SettingsError(
                     f"{option} has several values, but Puppet's type {option.resource_type} on node {node_id} writes"
@@ -75,7 +77,7 @@ class ServiceSupervisor:
                 )
 
     def check_restartable(self, batch: Batch) -> None:
-        """Raise ``UnsafeError`` if a direct batch could not be finished without stopping the ``ROUTING_AGENTS``."""
+        """Raise ``UnsafeError`` if a batch's options require an L3 or DHCP agent restart that was not allowed."""
         options = {
             node_id: [name for name in names if self._protected_programs & list_affected_programs(*name)]
             for node_id, names in batch.known_options.items()
@@ -85,43 +87,48 @@ class ServiceSupervisor:
                 if agents := self._protected_programs & {reader.program for reader in list_deciding_readers(facts)}:
                     raise UnsafeError(
                         f"{format_names(sorted(agents))} on node {node_id} would have to restart to read {option}, and"
-                        " instances lose traffic meanwhile",
-                        hint="to accept that, give `allow_agent_restart`",
+                        " instances lose traffic during the restart",
+                        hint="to allow the restart, use `allow_agent_restart`",
                     )
 
     def check_files(self, batch: Batch) -> None:
-        """Raise ``RolloutFailedError`` if a daemon could not start again with what its files have now (U40)."""
+        """Raise ``RolloutFailedError`` if a daemon would fail to restart with its current configuration files."""
         if self.nodes:
             facts = unwrap_results(self._inspect(batch.known_options), "read the options")
             for node_id, message in find_file_errors(self.nodes, facts):
                 raise RolloutFailedError(message, node=node_id, hint=f"then {RETRY_HINT}")
 
     def save_options(self, batch: Batch, tracked: Deployments) -> None:
-        """Have the nodes copy the files that a direct batch changes. Raises ``RolloutFailedError``."""
+        """Back up the configuration files that a batch will modify on each node. Raises ``RolloutFailedError``."""
         if self.nodes is None:
             return
         titles = {}
         for node_id, options in batch.known_options.items():
             untouched = group_titles(options & list_untouched_options(tracked.get(node_id, ())))
             titles[node_id] = {option.resource_type: untouched.get(option.resource_type, ()) for option in options}
-        unwrap_results(self.nodes.keep_files(titles, _list_originals(titles, tracked)), "keep the old files")
+        unwrap_results(
+            self.nodes.back_up_files(titles, _list_originals(titles, tracked)), "back up the configuration files"
+        )
 
     def restore_options(self, options: Mapping[str, Collection[ServiceOption]]) -> dict[str, NodeError]:
-        """Put back what ``save_options`` has kept. Return the errors by node ID."""
+        """Restore options from the backups that ``save_options`` created, and return any errors by node ID."""
         if self.nodes is None:
-            return dict.fromkeys(options, NodeError("that needs MCollective"))
+            return dict.fromkeys(options, NodeError("MCollective is required"))
         return {node_id: error for node_id, error in self.nodes.restore_files(options).items() if error}
 
     def discard_saved_options(self, node_ids: Collection[str], tracked: Deployments) -> None:
-        """Delete the copies that no way back needs. Where that fails, the node's next direct batch does it."""
+        """Delete the file backups that are no longer needed for a rollback or revert.
+
+        Failures are ignored, because the next batch that writes options on the node repeats the cleanup.
+        """
         if self.nodes:
-            self.nodes.keep_files({node_id: {} for node_id in node_ids}, _list_originals(node_ids, tracked))
+            self.nodes.back_up_files({node_id: {} for node_id in node_ids}, _list_originals(node_ids, tracked))
 
     def ensure_options(self, batch: Batch, changes: Mapping[str, NodeChanges]) -> dict[str, RolloutFailedError]:
-        """Write those of a synced batch's options that the files lack. Return the errors by node ID.
+        """Write any options of a synced batch that are missing from the files, and return errors by node ID.
 
-        This also follows Fuel's tasks. A single entry with ``notify`` makes them skip all options that no manifest
-        declares, and they still succeed. For the same reason, only the file itself can prove a success.
+        This method is also called after Fuel tasks, because successful tasks do not prove that an option was written.
+        If any entry has a ``notify`` parameter, the tasks silently skip all options that no manifest declares.
         """
         if self.nodes is None:
             return {}
@@ -141,19 +148,21 @@ class ServiceSupervisor:
         return errors
 
     def restore_quorum_policy(self, baseline: Mapping[str, frozenset[str]]) -> None:
-        """Have Pacemaker require a quorum again, if it did before the batch. The health check reports a failure.
+        """Re-enable Pacemaker's quorum requirement if it was enabled before the batch.
 
-        Fuel's task ``cluster`` switches that off for the whole cluster from any member. The task that switches it on
-        again runs only on the primary controller, which most batches lack.
+        Running Fuel's ``cluster`` task on any member disables the requirement for the whole cluster. The task that
+        re-enables it runs only on the primary controller, which is not part of most batches. If this method fails, the
+        health check reports the problem.
         """
         if self.nodes:
             self.nodes.require_quorum([node_id for node_id, items in baseline.items() if QUORUM_ITEM in items])
 
     def remove_options(self, batch: Batch) -> None:
-        """Take the options that are no longer overridden out of their files. Raises ``RolloutFailedError``.
+        """Remove options that are no longer overridden from their configuration files.
 
-        Puppet leaves a line alone once no resource manages it. Whether Fuel manages an option cannot be told from the
-        outside, so this must precede the tasks, which then write Fuel's value if there is one.
+        Puppet does not remove an option when it stops managing it, and there is no way to tell which options Fuel
+        manages. Call this method before the Fuel tasks run, so that they can write the base value if there is one.
+        Raises ``RolloutFailedError``.
         """
         writes: dict[str, dict[ServiceOption, OptionTexts]] = defaultdict(dict)
         removals = defaultdict(set)
@@ -161,30 +170,31 @@ class ServiceSupervisor:
             for option in sorted(option for key in keys for option in key.dropped_options):
                 if is_known_option(option):
                     writes[node_id][option] = ()
-                elif is_file_option(option):  # Only Puppet knows where its file is.
+                elif is_file_option(option):  # Only Puppet can locate the file for this resource type.
                     removals[node_id].add(option)
                 else:
-                    self.notes.append((node_id, f"{option} is no longer overridden, but was left as it is"))
+                    self.notes.append((node_id, f"{option} is no longer overridden, but was left unchanged"))
         if self.nodes:
             unwrap_results(self.nodes.write_options(writes), "remove the service options")
             unwrap_results(self.nodes.remove_resources(removals), "remove the service options")
 
     def revive(self, batch: Batch, down: Mapping[str, Collection[str]]) -> None:
-        """Start the daemons of the health items that an earlier rollout left down. Raises ``RolloutFailedError``.
+        """Start the daemons that an earlier rollout left down. Raises ``RolloutFailedError``.
 
-        Fuel starts a daemon before it corrects an unmanaged option, and not at all once Pacemaker has given up on it.
-        Any other daemon that is still down was left so by the tasks, perhaps on purpose.
+        This covers two cases that Fuel tasks cannot repair. Fuel starts a daemon before it corrects an option that no
+        manifest declares, and it does not start a daemon that Pacemaker has given up on. Other stopped daemons are not
+        started, because the tasks may have left them stopped on purpose.
         """
         if self.nodes is None:
             return
         changed_types = {name for keys in batch.keys.values() for key in keys for name in key.option_types}
-        wanted = {node_id: _find_lost_readers(items, changed_types) for node_id, items in down.items()}
-        titles = {node_id: dict.fromkeys(readers, ()) for node_id, readers in wanted.items()}
+        lost_readers = {node_id: _find_lost_readers(items, changed_types) for node_id, items in down.items()}
+        titles = {node_id: dict.fromkeys(readers, ()) for node_id, readers in lost_readers.items()}
         stopped = {}
         for node_id, files in unwrap_results(self.nodes.read_files(titles), "list the daemons").items():
             readers = [reader for file in files.values() for reader in file.readers]
             running = {name for reader in readers for name in (reader.name, reader.program)}
-            if names := set(chain(*wanted[node_id].values())) - running:
+            if names := set(chain(*lost_readers[node_id].values())) - running:
                 stopped[node_id] = names
         # A daemon may also run without reading any of these files.
         for node_id, health in self.nodes.check_health(stopped).items():
@@ -194,15 +204,18 @@ class ServiceSupervisor:
             self.notes.append((node_id, f"started {format_names(sorted(started))}, which was down"))
 
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
-        """Restart the daemons that have not read the changed options, and no other. Raises ``RolloutFailedError``.
+        """Restart only the daemons that have not read the changed options. Raises ``RolloutFailedError``.
 
-        Returns, by node ID, the resource types whose options a daemon may still lack.
+        Returns, by node ID, the resource types (such as ``nova_config``) whose changes a daemon may still not have
+        read.
         """
         unread_types: dict[str, set[str]] = {}
         for node_id, keys in batch.keys.items():
             resource_types = {name for key in keys for name in key.option_types}
             for resource_type in sorted(resource_types - OPTION_FILES.keys()):
-                self.unchecked.append((node_id, f"it is unknown which service reads {resource_type}; restart it"))
+                self.unchecked.append(
+                    (node_id, f"it is unknown which service reads {resource_type}; restart that service manually")
+                )
             if self.nodes is None and (known_types := resource_types & OPTION_FILES.keys()):
                 unread_types[node_id] = known_types
         if self.nodes:
@@ -219,7 +232,7 @@ class ServiceSupervisor:
                 for reader in list_outdated_readers(facts):
                     if facts.file and facts.file.problems:
                         message = f"{reader.name} was not restarted, because {facts.file.problems[0]}"
-                        raise RolloutFailedError(message, node=node_id, hint=f"correct that, then {RETRY_HINT}")
+                        raise RolloutFailedError(message, node=node_id, hint=f"correct the file, then {RETRY_HINT}")
                     if reader.program not in self._protected_programs:
                         outdated[node_id][OPTION_FILES[option.resource_type].path].add(reader.name)
         names = {node_id: set(chain(*names_by_path.values())) for node_id, names_by_path in outdated.items()}
@@ -235,7 +248,10 @@ class ServiceSupervisor:
         return {node_id: resource_types for node_id, resource_types in unread_types.items() if resource_types}
 
     def _review_readers(self, node_id: str, before: NodeFacts, after: NodeFacts) -> Iterator[str]:
-        """Note what the restarts have left undone on a node. Yield the resource types that a daemon has yet to read."""
+        """Add notes about the daemons on a node that were not restarted or could not be checked.
+
+        Yields the resource types whose changes a daemon has not read yet.
+        """
         unused_names = []
         for option, old_facts in before.items():
             facts, path = after.get(option, old_facts), OPTION_FILES[option.resource_type].path
@@ -246,11 +262,11 @@ class ServiceSupervisor:
             if outdated := list_outdated_readers(facts):
                 advice = f"restart it, then {RETRY_HINT}"
                 if any(reader.program in self._protected_programs for reader in outdated):
-                    advice = "a restart loses traffic, so it needs `configdb-sync deploy --allow-agent-restart`"
+                    advice = "a restart interrupts traffic, so it requires `configdb-sync deploy --allow-agent-restart`"
                 self.notes.append((node_id, f"{_join_names(outdated)} started before {path} changed; {advice}"))
                 yield option.resource_type
             elif vanished := [old for old in old_facts.readers if old.name not in {new.name for new in facts.readers}]:
-                # It has crashed, or Pacemaker has moved its single instance to a node that may have the old file.
+                # The daemon crashed, or Pacemaker moved its only instance to a node that may still have the old file.
                 self.unchecked.append((node_id, f"{_join_names(vanished)} was not seen running with the new {path}"))
             elif not (facts.readers or unsupervised):
                 unused_names.append(str(option))
@@ -259,10 +275,10 @@ class ServiceSupervisor:
             self.unchecked.append((node_id, f"no service that uses {names} is running, and none was started"))
 
     def _inspect(self, options: Mapping[str, Collection[ServiceOption]]) -> Mapping[str, NodeFacts | NodeError]:
-        return self.surveyor.inspect(options) if self.surveyor else {}
+        return self.inspector.read_options(options) if self.inspector else {}
 
     def _restart(self, nodes: NodeServices, names: Mapping[str, set[str]]) -> dict[str, frozenset[str]]:
-        """Restart or start daemons. Return those for which that was done, by ID of the nodes that have any."""
+        """Restart or start daemons, and return the names of the started daemons by node ID, omitting empty results."""
         results = nodes.restart({node_id: sorted(daemons) for node_id, daemons in names.items() if daemons})
         return {node_id: done for node_id, done in unwrap_results(results, "restart a service").items() if done}
 
@@ -280,9 +296,10 @@ def _list_originals(node_ids: Collection[str], tracked: Deployments) -> dict[str
 
 
 def _find_lost_readers(items: Collection[str], changed_types: Collection[str]) -> dict[str, set[str]]:
-    """Return the daemons behind some health items that ``revive`` may start, by the resource type of their file.
+    """Return the stopped daemons that ``revive`` may start, grouped by the resource type of their file.
 
-    A daemon that is down has no command line to tell its files. So the table decides, or else the name of its job.
+    A stopped daemon has no command line from which to read its configuration file names. It is matched to a file
+    through ``OPTION_FILES`` or, if it is not listed there, by the prefix of its service name.
     """
     readers = {}
     for resource_type, file in OPTION_FILES.items():
@@ -296,22 +313,26 @@ def _find_lost_readers(items: Collection[str], changed_types: Collection[str]) -
 
 
 def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> dict[ServiceOption, OptionTexts | None]:
-    """Return the lines that a node's files lack, with None for the original ones. Raises ``RolloutFailedError``."""
-    wanted = {option: entry.texts for option, entry in changes.wanted_options.items() if option in facts}
-    planned = list_planned_lines(wanted)
-    for option, texts in wanted.items():
+    """Return the option values that must be written on a node. Raises ``RolloutFailedError``.
+
+    A value of None means that the option's original value must be restored from the backup.
+    """
+    desired = {option: entry.texts for option, entry in changes.desired_options.items() if option in facts}
+    planned = list_planned_lines(desired)
+    for option, texts in desired.items():
         if is_ignored(facts[option], texts, planned):
-            message = next(describe_unreached_readers(OptionQuestion(*option, texts), facts[option], planned))
+            message = next(describe_unreached_readers(OptionQuery(*option, texts), facts[option], planned))
             raise RolloutFailedError(message, node=changes.node.id)
-    targets = wanted if is_direct else changes.file_options
+    targets = desired if is_direct else changes.file_options
     writes: dict[ServiceOption, OptionTexts | None] = {
         option: targets[option]
         for option in facts.keys() & targets.keys()
         if not is_same_option(facts[option].texts, targets[option])
     }
     if changes.data_obstacle:
-        # A line of ours might last only until Fuel's next deployment. Before 9.2, Fuel's tasks write an option only on
-        # the nodes that run its service.
+        # Do not write the options directly, because the next Fuel deployment might overwrite them. A missing option is
+        # an error only if a daemon reads it: before Fuel 9.2, the tasks write an option only on the nodes that run its
+        # service.
         for option in sorted(option for option in writes if facts[option].readers):
             raise RolloutFailedError(
                 f"Puppet did not write {option.title} to {OPTION_FILES[option.resource_type].path} on node"

@@ -1,8 +1,12 @@
-"""The steps that both kinds of batch share, in order (U37, U38).
+"""The steps that every batch performs, whether or not it runs Fuel tasks (U37, U38).
 
-``take_baseline`` notes what is healthy before anything changes. Afterward, ``activate_options`` has the services read
-their files, and ``inspect_batch`` compares the nodes with the baseline. ``close_batch`` comes only after the tracker
-has the result, so a rollout that is killed at any earlier point repeats these steps.
+1. ``take_baseline`` records which services are healthy before anything changes.
+2. ``activate_options`` writes the options and restarts the affected daemons.
+3. ``inspect_batch`` compares the health of the nodes with the baseline.
+4. ``close_batch`` marks the batch as finished in the journal.
+
+A batch is closed only after the tracker has stored its result. If the process is killed earlier, the next rollout
+repeats the steps.
 """
 
 from __future__ import annotations
@@ -25,14 +29,14 @@ from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITE
 from configdb_sync.errors import NodeError, PlanChangedError
 
 
-class Verdict(NamedTuple):
-    """How a batch has ended.
+class BatchResult(NamedTuple):
+    """The result of checking a batch.
 
     Attributes:
-        healthy_ids: The nodes on which every step has succeeded.
-        down: The health items that are no longer healthy, by ID of the batch's nodes and their peers.
-        unread: The resource types whose options a program may still lack, by node ID.
-        failed: The part of ``down`` that the checks of this batch have found.
+        healthy_ids: The nodes on which every step succeeded.
+        down: The health items that are no longer healthy, by node ID. Includes other members of the same cluster.
+        unread: The resource types whose changed options a daemon may not have read, by node ID.
+        failed: The subset of ``down`` that is attributed to this batch.
     """
 
     healthy_ids: set[str]
@@ -57,25 +61,31 @@ def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
             and not members.get(node_id, frozenset()).isdisjoint(CONTROL_PLANE.roles)
         ]
         baseline |= rollout.health.take_peer_baseline(peer_ids, down)
-    if rollout.probe is not None:  # So a call that resumes this batch knows if it lacks the command.
+    if rollout.probe is not None:  # Lets a run that resumes this batch detect that --check is missing.
         baseline |= {node_id: baseline.get(node_id, frozenset()) | {PROBE_ITEM} for node_id in batch.keys}
     return baseline
 
 
-def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Collection[str]] | None:
-    """Have the services read a batch's options. Return ``Verdict.unread``, or None after a failure."""
-    batch = request.batch
+def activate_options(rollout: Rollout, open_batch: OpenBatch) -> Mapping[str, Collection[str]] | None:
+    """Write a batch's options, and restart the daemons that use them.
+
+    Returns the resource types that a daemon may still not have read, by node ID, or None if a step failed.
+    """
+    batch = open_batch.batch
     changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) or batch.is_direct else {}
     if find_withdrawn_options(batch, changes):
-        # The later batches rely on this one's check. A resumed batch has none, because a new plan follows it.
+        # Later batches rely on this batch having been checked, so they must not run. A resumed batch is not an error,
+        # because it is followed by a new plan.
         if rollout.report.plan.batches:
-            rollout.add_errors(PlanChangedError("an option's override changed during its batch", hint=RETRY_HINT))
+            rollout.add_errors(
+                PlanChangedError("an option's override changed while its batch was being deployed", hint=RETRY_HINT)
+            )
         return None
     down = rollout.transactions.journal.load().stopped_services
     # A supervisor may have given up on a daemon that kept crashing.
     unrepaired = {
         node_id: {
-            *request.services.get(node_id, frozenset()).intersection(down.get(node_id, ())),
+            *open_batch.services.get(node_id, frozenset()).intersection(down.get(node_id, ())),
             *rollout.health.unstable.get(node_id, ()),
         }
         for node_id in batch.keys
@@ -92,9 +102,9 @@ def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Colle
 
 
 def find_withdrawn_options(batch: Batch, nodes: Mapping[str, NodeChanges]) -> set[tuple[str, KeyPath]]:
-    """Return the node ID and key of the options' rules that have changed since the batch began.
+    """Return the ``(node ID, key)`` pairs of the option overrides that have changed since the batch started.
 
-    A restart would activate their former values.
+    Restarting a service would activate the outdated values of these options.
     """
     digests = {
         (node_id, key.path): key.digest
@@ -112,31 +122,33 @@ def find_withdrawn_options(batch: Batch, nodes: Mapping[str, NodeChanges]) -> se
 
 def inspect_batch(
     rollout: Rollout,
-    request: OpenBatch,
+    open_batch: OpenBatch,
     unread: Mapping[str, Collection[str]] | None,
     unsynced_ids: Collection[str] = (),
     *,
     check_interruption: Callable[[], None] | None = None,
-) -> Verdict:
-    """Check the nodes after a batch. ``unread`` is the result of ``activate_options``, or None after any failure.
+) -> BatchResult:
+    """Check the health of the nodes after a batch, and run the ``--check`` command.
 
-    ``check_interruption`` is called during the waits. If it raises, there is no verdict.
+    The health check runs even after a failure, because a service is then most likely to be down. For example, a batch
+    with nodes 4 and 5 has these results:
 
-    The health check also follows a failure, because that is the likeliest time for a service to be down. For a
-    batch of the nodes 4 and 5:
+    ==========================================  =============
+    event                                       healthy nodes
+    ==========================================  =============
+    no problems                                 4 and 5
+    node 5 has a service down or is not synced  4
+    a task or a restart failed                  none
+    another cluster member has a service down   none
+    the ``--check`` command failed              none
+    ==========================================  =============
 
-    ====================================  ===========
-    what happened                         healthy
-    ====================================  ===========
-    nothing bad                           4 and 5
-    5 has an item down, or is not synced  4
-    a task or a restart failed            neither
-    a peer has an item down               neither
-    the operator's command failed         neither
-    ====================================  ===========
+    Args:
+        unread: The result of ``activate_options``, or None if any earlier step failed.
+        check_interruption: Called while waiting. It may raise an exception to abort the check.
     """
-    node_ids = set(request.batch.keys)
-    down = check_health(rollout, request, check_interruption)
+    node_ids = set(open_batch.batch.keys)
+    down = check_health(rollout, open_batch, check_interruption)
     has_harmed_peer = not down.keys() <= node_ids
     healthy_ids = set()
     if unread is not None and not has_harmed_peer:
@@ -147,31 +159,36 @@ def inspect_batch(
         for node_id in node_ids
     )
     rollout.health.review_unstable(sorted(healthy_ids, key=natural_sort_key))
-    if healthy_ids and not run_probe(rollout, request, healthy_ids, check_interruption):
+    if healthy_ids and not run_probe(rollout, open_batch, healthy_ids, check_interruption):
         down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
         healthy_ids = set()
-    # A command that was not given says nothing about the values. Neither does one that fails during a repair, while
-    # other nodes may still be broken. The change then stays blocked, but needs no retry.
+    # Do not mark the values as failed if --check was missing. The same applies if the command failed during a repair,
+    # because other nodes may still be broken. The change then remains blocked, but does not require --retry.
     can_probe_blame = rollout.probe is not None and not is_repair
     failed = {node_id: items for node_id, items in down.items() if can_probe_blame or items != {PROBE_ITEM}}
-    # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
+    # If a retry fails before the --check command runs, keep the record of the command's earlier failure.
     for node_id in node_ids - healthy_ids:
         if PROBE_ITEM in down_before.get(node_id, ()):
             down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}
-    return Verdict(healthy_ids, down, unread or {}, failed)
+    return BatchResult(healthy_ids, down, unread or {}, failed)
 
 
 def check_health(
     rollout: Rollout,
-    request: OpenBatch,
+    open_batch: OpenBatch,
     check_interruption: Callable[[], None] | None = None,
     *,
     is_rollback: bool = False,
 ) -> dict[str, frozenset[str]]:
-    """Report the items that are no longer healthy, and return them by node ID. On a silent node, that is all."""
-    baseline = {node_id: items for node_id in request.services if (items := request.services[node_id] - {PROBE_ITEM})}
-    stopped = rollout.health.find_stopped(baseline, request.batch.keys, check_interruption)
-    # What is down is more urgent than why the tasks ended, so it comes first.
+    """Report the health items that are no longer healthy, and return them by node ID.
+
+    If a node does not respond, all of its expected items are returned.
+    """
+    baseline = {
+        node_id: items for node_id in open_batch.services if (items := open_batch.services[node_id] - {PROBE_ITEM})
+    }
+    stopped = rollout.health.find_stopped(baseline, open_batch.batch.keys, check_interruption)
+    # List outages first, because they are more urgent than task errors.
     errors = (*rollout.health.describe_stopped(stopped, is_rollback=is_rollback), *rollout.report.errors)
     rollout.report = replace(rollout.report, errors=errors)
     return {node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()}
@@ -179,12 +196,12 @@ def check_health(
 
 def run_probe(
     rollout: Rollout,
-    request: OpenBatch,
+    open_batch: OpenBatch,
     node_ids: Collection[str],
     check_interruption: Callable[[], None] | None = None,
 ) -> bool:
-    """Return whether the operator's command succeeds, or none was asked for."""
-    if rollout.lacks_probe(request):
+    """Run the ``--check`` command. Return True if it succeeds or if no command is required."""
+    if rollout.lacks_probe(open_batch):
         rollout.add_errors(RolloutFailedError(describe_missing_probe(node_ids), hint=MISSING_PROBE_HINT))
         return False
     if rollout.probe is None:
@@ -199,8 +216,11 @@ def run_probe(
 def close_batch(
     rollout: Rollout, batch: Batch, down: Mapping[str, frozenset[str]], rollback: OpenBatch | None = None
 ) -> None:
-    """Record a batch's end. Its ``rollback`` is opened in the same write, so that no kill can lose it."""
-    rollout.tracker.record_untried(dict.fromkeys(batch.keys))
+    """Mark a batch as finished in the rollout journal.
+
+    If ``rollback`` is given, it is recorded in the same write, so that it cannot be lost if the process is killed.
+    """
+    rollout.tracker.record_unverified(dict.fromkeys(batch.keys))
     journal = rollout.transactions.journal
     journal.save(replace(journal.load().close_batch(batch, down), open_batch=rollback))
 
@@ -208,7 +228,7 @@ def close_batch(
 def report_outcome(
     rollout: Rollout, batch: Batch, healthy_ids: Collection[str], unread: Mapping[str, Collection[str]]
 ) -> None:
-    """Report what the status says about a batch's nodes, so that success is never claimed against it."""
+    """Report a batch's outcome from the tracked key states, so that the report never contradicts ``status``."""
     rollout.target.refresh()
     nodes = rollout.target.find_changes(batch.node_ids)
     remaining = {
@@ -224,9 +244,9 @@ def report_outcome(
     rollout.add_errors(
         *(
             RolloutFailedError(
-                f"the files may not have had this override throughout the tasks: {line}",
-                hint="if a stage has failed or could not ask Nailgun, see `configdb-sync history list`. If a task has"
-                f" rewritten a file, {LATE_TASK_ADVICE}. Then deploy again",
+                f"an override may have been missing from the Hiera files while the tasks ran: {line}",
+                hint="check `configdb-sync history list` for a stage that failed or could not reach Nailgun. If a task"
+                f" has rewritten a file, {LATE_TASK_ADVICE}. Then deploy again",
             )
             for line in group_by_line(missed_keys)
         )

@@ -1,4 +1,4 @@
-"""Finish a batch that Fuel deploys (U34)."""
+"""Monitor and check a batch that is deployed by Fuel tasks (U34)."""
 
 from __future__ import annotations
 
@@ -19,26 +19,26 @@ from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, Tra
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
 
 
-def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
-    """Follow a transaction, and look at its result."""
+def finish_transaction(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: bool) -> None:
+    """Wait for a batch's Nailgun transaction to finish, check the nodes, and record the result."""
 
     def report_progress(result: TransactionResult) -> None:
         rollout.has_started = True
         rollout.listener.on_progress(replace(result, is_resumed=is_resumed))
 
-    result = rollout.transactions.follow(request, rollout.masker, report_progress)
+    result = rollout.transactions.follow(open_batch, rollout.masker, report_progress)
     if result is not None:
         transactions = (*rollout.report.transactions, replace(result, is_resumed=is_resumed))
         rollout.report = replace(rollout.report, transactions=transactions)
     conditions = rollout.transactions.find_conditions()
     failed_tasks: dict[str, str] = {}
-    # One that was found without its ID may be someone else's, so it proves nothing, and the batch is repeated.
-    if result is not None and request.id is not None:
+    # A transaction that was found without its ID may belong to someone else. Ignore its result and repeat the batch.
+    if result is not None and open_batch.id is not None:
         offline_ids = [node_id for node_id, condition in conditions.items() if not condition.is_online]
         rollout.add_errors(*result.find_failures(offline_ids))
         failed_tasks = result.find_failed_tasks(offline_ids)
         _check_stages_have_run(rollout, result)
-        if request.is_noop and not result.is_noop:
+        if open_batch.is_noop and not result.is_noop:
             rollout.add_errors(
                 RolloutFailedError(
                     f"Nailgun ignored `noop`, and really ran the tasks of transaction {result.id}",
@@ -46,13 +46,13 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
                 )
             )
     elif not is_resumed:
-        rollout.add_errors(RolloutFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
-    if request.is_noop and (result is None or result.is_noop):
+        rollout.add_errors(RolloutFailedError(f"transaction {open_batch.id} was deleted", hint=RETRY_HINT))
+    if open_batch.is_noop and (result is None or result.is_noop):
         rollout.transactions.save(None)
         return
 
-    has_succeeded = bool(result and request.id and not rollout.report.errors)
-    remaining = request.select(conditions)
+    has_succeeded = bool(result and open_batch.id and not rollout.report.errors)
+    remaining = open_batch.select(conditions)
     rollout.services.restore_quorum_policy(remaining.services)
     unsynced_ids = _sync_after_tasks(rollout, remaining.batch)
     # Keys that were deployed before are not to blame if the batch fails.
@@ -61,46 +61,53 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     remaining = _add_reset_keys(rollout, remaining, online_ids)
     if result is not None:
         history_id = rollout.transactions.find_history_id(result.id)
-        # The tracker orders syncs and tasks by Nailgun's IDs, which it can no longer do once one is deleted.
+        # Query the tracker before deleting the transaction, because it orders syncs and tasks by transaction ID.
         covered = rollout.tracker.select_covered(remaining.batch.keys, history_id)
-        _keep_saved_changes(rollout, request, history_id)
+        _keep_saved_changes(rollout, open_batch, history_id)
     unread = None
     if has_succeeded:
         try:
             remaining = _expect_started_readers(rollout, remaining)
         except RolloutFailedError as error:
-            rollout.add_errors(error)  # The batch must still be closed, or a node that is gone would block all others.
+            # Continue and close the batch. Otherwise, one unreachable node would block all other nodes.
+            rollout.add_errors(error)
         else:
             unread = activate_options(rollout, remaining)
-    verdict = inspect_batch(rollout, remaining, unread, unsynced_ids)
+    checks = inspect_batch(rollout, remaining, unread, unsynced_ids)
     if result is not None:
-        deployed = {node_id: keys if node_id in verdict.healthy_ids else () for node_id, keys in covered.items()}
-        rollout.tracker.record_batch(deployed, history_id, verdict.unread)
-    record_failure(rollout, changed_batch, verdict.failed, verdict.healthy_ids, failed_tasks)
+        deployed = {node_id: keys if node_id in checks.healthy_ids else () for node_id, keys in covered.items()}
+        rollout.tracker.record_batch(deployed, history_id, checks.unread)
+    record_failure(rollout, changed_batch, checks.failed, checks.healthy_ids, failed_tasks)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
-    close_batch(rollout, request.batch, verdict.down)
+    close_batch(rollout, open_batch.batch, checks.down)
     rollout.discard_copies(leftover_ids)
-    report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
+    report_outcome(rollout, open_batch.batch, checks.healthy_ids, checks.unread)
 
 
-def _add_reset_keys(rollout: Rollout, request: OpenBatch, node_ids: Collection[str]) -> OpenBatch:
-    """Add the deployed options that the tasks may have taken from a daemon, so that the restarts cover them (U38)."""
+def _add_reset_keys(rollout: Rollout, open_batch: OpenBatch, node_ids: Collection[str]) -> OpenBatch:
+    """Extend the batch with the deployed options that Fuel tasks may have temporarily reset.
+
+    A daemon may have started with the base value of such an option, so it must be restarted too.
+    """
     if rollout.services.nodes is None:
-        return request
+        return open_batch
     resets = mark_reset_options(rollout.tracker, rollout.transactions, rollout.services.nodes, node_ids)
     if not resets:
-        return request
-    keys = dict(request.batch.keys)
+        return open_batch
+    keys = dict(open_batch.batch.keys)
     for node_id, changes in rollout.target.find_changes({reset.node_id for reset in resets}).items():
         # An override that has changed meanwhile has another digest, and needs a rollout of its own.
         reset_keys = {(reset.entry.key, reset.entry.digest) for reset in resets if reset.node_id == node_id}
         reset_keys -= {(key.path, key.digest) for key in keys[node_id]}
         keys[node_id] += tuple(key for key in changes.keys if (key.path, key.digest) in reset_keys)
-    return replace(request, batch=replace(request.batch, keys=keys))
+    return replace(open_batch, batch=replace(open_batch.batch, keys=keys))
 
 
 def _check_stages_have_run(rollout: Rollout, result: TransactionResult) -> None:
-    """Report an error unless the stages that precede the tasks have run. The batch's own sync replaces ``post``."""
+    """Report an error if the ``pre`` or ``main`` stage did not run.
+
+    The ``post`` stage is not required, because the rollout syncs the nodes itself after the tasks.
+    """
     if result.is_noop or rollout.report.errors:
         return
     history_id, tracker = rollout.transactions.find_history_id(result.id), rollout.tracker
@@ -109,47 +116,53 @@ def _check_stages_have_run(rollout: Rollout, result: TransactionResult) -> None:
         rollout.add_errors(RolloutFailedError(describe_missed_stages(history_id, missed), hint=RETRY_HINT))
 
 
-def _keep_saved_changes(rollout: Rollout, request: OpenBatch, history_id: int) -> None:
-    """Delete a transaction that would hide saved changes from Deploy Changes, before the long wait for the services."""
-    if not request.has_saved_changes:
+def _keep_saved_changes(rollout: Rollout, open_batch: OpenBatch, history_id: int) -> None:
+    """Delete the batch's transaction if it would cause Deploy Changes to skip changes saved in Fuel.
+
+    This is done before the health check, which can take a long time.
+    """
+    if not open_batch.has_saved_changes:
         return
     try:
-        rollout.transactions.forget(request, history_id)
+        rollout.transactions.forget(open_batch, history_id)
     except RolloutFailedError as error:
         rollout.add_errors(error)
         return
-    note = f"deleted transaction {request.id} from Fuel's history, so that Deploy Changes skips no saved change"
-    rollout.services.notes += [(node_id, note) for node_id in request.batch.node_ids]
+    note = (
+        f"deleted transaction {open_batch.id} from Fuel's history, so that Deploy Changes does not skip saved changes"
+    )
+    rollout.services.notes += [(node_id, note) for node_id in open_batch.batch.node_ids]
 
 
-def _expect_started_readers(rollout: Rollout, request: OpenBatch) -> OpenBatch:
-    """Add the options' readers that the tasks have started to the baseline, and record that.
+def _expect_started_readers(rollout: Rollout, open_batch: OpenBatch) -> OpenBatch:
+    """Extend the health baseline with the daemons that Fuel tasks started and that read the changed options.
 
-    Otherwise a daemon that was down before the batch could die of its new option unnoticed.
+    Otherwise, a daemon that was down before the batch could crash on its new option without being noticed. The new
+    baseline is saved in the journal.
     """
     readers: dict[str, set[str]] = defaultdict(set)
-    for node_id, options in request.batch.options.items():
+    for node_id, options in open_batch.batch.options.items():
         for resource_type in OPTION_FILES.keys() & {option.resource_type for option in options}:
             readers[node_id].update(OPTION_FILES[resource_type].programs)
-    baseline = dict(request.services)
+    baseline = dict(open_batch.services)
     for node_id, items in rollout.health.list_healthy(readers).items():
         baseline[node_id] = items.union(baseline.get(node_id, ()))
-    request = replace(request, services=baseline)
-    rollout.transactions.save(request)
-    return request
+    open_batch = replace(open_batch, services=baseline)
+    rollout.transactions.save(open_batch)
+    return open_batch
 
 
 def _sync_after_tasks(rollout: Rollout, batch: Batch) -> list[str]:
-    """Sync a batch, and return the nodes on which that failed.
+    """Sync the nodes of a batch again, and return the IDs of the nodes that could not be synced.
 
-    After a failed task, Fuel's own files may be in place. And a plugin's task may rewrite a file at any time.
+    A failed task may leave the Hiera files without their overrides, and a plugin task may rewrite a file at any time.
     """
     unsynced_ids = rollout.sync_nodes(batch.node_ids) if batch.keys else []
     if unsynced_ids:
         rollout.add_errors(
             RolloutFailedError(
-                f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which"
-                " values they read",
+                f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which values"
+                " the tasks read",
                 hint=f"see `configdb-sync plan` for the cause, then {RETRY_HINT}",
             )
         )

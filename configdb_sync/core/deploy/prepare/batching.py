@@ -1,4 +1,4 @@
-"""Decide which nodes to deploy, and in which batches (U34, U37). This module does no I/O."""
+"""Decide which nodes to deploy, and divide them into batches (U34, U37, U43). This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from configdb_sync.core.overrides.service_options import ServiceOption
 
 @dataclass
 class _Scope:
-    """The nodes that the operator has ``selected``, and those of them that are ``planned``. See ``RolloutPlan``."""
+    """The nodes that the operator ``selected``, and the subset that is ``planned`` for deployment."""
 
     selected: list[NodeChanges] = field(default_factory=list)
     planned: list[NodeChanges] = field(default_factory=list)
@@ -28,15 +28,21 @@ class _Scope:
 
 
 class _Group(NamedTuple):
-    """Members of a cluster that share a batch. Several need a ``reason``, and ``error`` says why it is too risky."""
+    """Cluster members that share a batch.
+
+    ``reason`` explains why several members are deployed together. ``error`` is set if doing so is too risky.
+    """
 
     nodes: list[NodeChanges]
     reason: str = ""
     error: str = ""
 
 
-class _Trial(NamedTuple):
-    """A change that one node can try for others with the same roles. A ``digest`` of None stands for any value."""
+class _CanaryTest(NamedTuple):
+    """A change that a canary node can test for other nodes with the same roles.
+
+    A ``digest`` of None matches any value of the key.
+    """
 
     roles: frozenset[str]
     path: KeyPath
@@ -51,12 +57,15 @@ def build_plan(
 ) -> RolloutPlan:
     """Plan the rollout of the changed keys.
 
-    The members of clusters go first, one at a time. The canaries follow alone, and then the rest in batches. With
-    the controllers 1 to 3, the computes 4 to 8 and a batch size of 2, that is: 1; 2; 3; 4; 5 and 6; 7 and 8.
+    Cluster members are deployed first, one at a time. Each canary node follows alone, and then the remaining nodes in
+    batches. For example, controllers 1 to 3, compute nodes 4 to 8 and a batch size of 2 produce the batches [1], [2],
+    [3], [4], [5, 6] and [7, 8].
 
-    Every node that is due ends up in exactly one place: a batch, ``left_out`` or ``postponed_ids``. If node 6 is
-    offline and node 8 is not selected, the last batch is 5 and 7. A batch is either direct or runs tasks on
-    all its nodes. So if node 7 only gets an option, and the others get ``debug``, it goes last and alone.
+    Every node that needs a deployment appears in exactly one place: a batch, ``left_out`` or ``postponed_ids``. In the
+    example, if node 6 is offline and node 8 is not selected, the last batch is [5, 7].
+
+    Nodes that run Fuel tasks never share a batch with nodes that only need service options written. If node 7 only
+    needs an option while the other nodes need the ``debug`` key, node 7 forms a separate, final batch.
 
     Args:
         nodes: All nodes of the environment.
@@ -69,7 +78,7 @@ def build_plan(
     node_lists += _split_into_batches(others, options.batch_size, direct_ids)
     batches = tuple(_build_batch(node_list, direct_ids) for node_list in node_lists)
 
-    # Nodes that are not deployed are members too, because they must serve meanwhile.
+    # Include cluster members outside the plan, because they must keep serving during the rollout.
     members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
     pending_ids = frozenset(changes.node.id for changes in scope.selected if changes.is_pending)
     plan = RolloutPlan(
@@ -95,11 +104,11 @@ def build_plan(
 
 
 def _find_scope(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | None, options: PlanOptions) -> _Scope:
-    """Sort the nodes by whether they are due, selected and able to be deployed."""
+    """Classify the nodes by whether they need a deployment, are selected, and can be deployed."""
     scope = _Scope()
     for changes in nodes:
         node_id, condition = changes.node.id, changes.condition
-        # A node on which a rollout has left something down is due even without a changed key, so that Fuel starts it.
+        # If an earlier rollout left a service down, deploy the node even without changes, so that Fuel starts it.
         is_due = bool(changes.keys) or (bool(condition.down) and not options.is_noop)
         if selected_ids is not None and node_id not in selected_ids:
             if is_due:
@@ -120,19 +129,22 @@ def _find_repair_ids(nodes: Sequence[NodeChanges], selected_ids: Collection[str]
 
 def _iter_listed_options(nodes: Sequence[NodeChanges]) -> Iterator[tuple[ServiceOption, str]]:
     for changes in nodes:
-        for option, wanted in changes.wanted_options.items():
-            if len(wanted.texts) > 1:
+        for option, desired in changes.desired_options.items():
+            if len(desired.texts) > 1:
                 yield option, changes.node.id
 
 
 def _has_options(changes: NodeChanges) -> bool:
-    return bool(changes.wanted_options) or any(key.known_options & key.released_options for key in changes.keys)
+    return bool(changes.desired_options) or any(key.known_options & key.released_options for key in changes.keys)
 
 
 def _choose_direct_nodes(
     nodes: Sequence[NodeChanges], groups: Sequence[_Group], options: PlanOptions
 ) -> tuple[set[str], dict[str, str]]:
-    """Return the nodes that need no task, and why each of the other nodes with an option to change does."""
+    """Choose the nodes whose service options can be written without Fuel tasks.
+
+    Returns their IDs, and a mapping that explains why each other node with changed options needs the tasks.
+    """
     candidates = [changes for changes in nodes if _has_options(changes) and options.allows_direct]
     reasons = {}
     for changes in candidates:
@@ -144,15 +156,18 @@ def _choose_direct_nodes(
     for group in groups:
         node_ids = {changes.node.id for changes in group.nodes}
         if not node_ids <= direct_ids:
-            reasons |= dict.fromkeys(sorted(node_ids & direct_ids), "another node of its batch needs Fuel's tasks")
+            reasons |= dict.fromkeys(sorted(node_ids & direct_ids), "another node in the batch needs Fuel's tasks")
     return direct_ids - reasons.keys(), reasons
 
 
 def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[list[_Group], list[NodeChanges]]:
-    """Return the batches of the clusters' members in order, and the other nodes. A node goes with its first cluster."""
+    """Return the ordered batches of cluster members, and the nodes that do not belong to a cluster.
+
+    A node that belongs to several clusters is deployed with the first of them.
+    """
     groups: list[_Group] = []
     remaining = list(nodes)
-    # A noop run can break nothing, so it need not be slow.
+    # A noop run cannot break anything, so cluster members do not have to run one at a time.
     for cluster in [CONTROL_PLANE] if options.is_noop else CLUSTERS:
         members = _sort_members([changes for changes in remaining if cluster.includes(changes.node)])
         remaining = [changes for changes in remaining if not cluster.includes(changes.node)]
@@ -165,12 +180,16 @@ def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[
 
 
 def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
-    """Put a broken member first, so that no second one is at risk. Next is the primary, which creates the accounts."""
+    """Sort cluster members into deployment order.
+
+    Broken members come first, so that no healthy member is put at risk. The primary member comes next, because its
+    tasks create the accounts.
+    """
 
     def rank(changes: NodeChanges) -> tuple[object, ...]:
         condition = changes.condition
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
-        # Options alone create no account, so a node on which a bad one would show may precede the primary (U43).
+        # Writing options does not create accounts, so a node that would reveal a bad value may precede the primary.
         idle_count = 0 if changes.direct_obstacle else len(changes.idle_agents)
         urgency = not condition.down, not condition.has_failed, len(changes.unused_options), idle_count, not is_primary
         return *urgency, natural_sort_key(changes.node.id)
@@ -179,20 +198,21 @@ def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
 
 
 def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options: PlanOptions) -> _Group:
-    """Return the members that cannot or need not go one at a time. There may be none."""
+    """Return the cluster members to deploy together in one batch. The group may be empty."""
     if options.is_noop:
         return _Group(members)
     if cluster in options.together:
-        return _Group(members, "you have given --together")
+        return _Group(members, "you specified --together")
     sharing = [changes for changes in members if match_keys(changes.changed_names, cluster.shared_keys)]
     names = sorted({name for changes in sharing for name in changes.changed_names})
     shared_names = match_keys(names, cluster.shared_keys)
     reason = f"{format_names(shared_names)} must be the same on all members"
-    # A deployment applies all of a node's changes, so the others would lose their protection.
+    # A deployment applies all of a node's changes, so unrelated changes would also reach all members simultaneously.
     if other_names := [name for name in names if name not in shared_names]:
         error = (
-            f"{reason}, so {format_names(other_names)} would reach them all at once too, without a trial on one. Set"
-            " and deploy the two kinds one after the other, as separate rules, or accept that with"
+            f"{reason}, so the members are deployed in one batch. As a result, {format_names(other_names)} would also"
+            " reach all members together, without being tested on one node first. Set and deploy these changes one"
+            " after the other as separate rules, or accept the risk with"
             f" `configdb-sync deploy --together {cluster.name}`"
         )
         return _Group(sharing, reason, error)
@@ -202,9 +222,9 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
 def _split_into_batches(
     nodes: Sequence[NodeChanges], size: BatchSize, direct_ids: Collection[str]
 ) -> Iterator[list[NodeChanges]]:
-    """Yield each canary alone, and then the rest. The direct batches come last."""
-    # A node that has failed goes first, so that a second attempt puts no other node at risk. One whose service is
-    # stopped can try nothing, so it gets only values that have passed.
+    """Yield one batch per canary node, and then batches of the remaining nodes. Option-only batches come last."""
+    # Failed nodes come first, so that a second attempt does not put other nodes at risk. A node whose service is
+    # stopped cannot test a value, so it comes after the nodes that can.
     ordered = sorted(
         nodes,
         key=lambda changes: (
@@ -225,44 +245,45 @@ def _split_into_batches(
 
 
 def _choose_canaries(nodes: Sequence[NodeChanges]) -> list[NodeChanges]:
-    """Return the nodes that go alone, so that whatever several nodes get has passed on a single one before.
+    """Choose the canary nodes, so that each change shared by several nodes is first tested on a single node.
 
-    The first node always does. A later one does if it is the first that can try one of the shared changes. For the
-    nodes 4 to 8, which all get the same option of ``nova.conf``:
+    The first node is always a canary. A later node is a canary if it can test a shared change that no earlier canary
+    has tested. For example, if nodes 4 to 8 all receive the same ``nova.conf`` option:
 
-    ====  =======  ======================  =========================================
-    node  role     ``nova-compute``        goes alone
-    ====  =======  ======================  =========================================
-    4     compute  is stopped              no; it would prove nothing, and goes last
-    5     compute  runs                    yes
-    6     compute  runs                    no, node 5 has tried it
-    7, 8  cinder   is not installed there  only node 7, because of its role
-    ====  =======  ======================  =========================================
+    ====  =======  ================  ===========================================
+    node  role     ``nova-compute``  canary
+    ====  =======  ================  ===========================================
+    4     compute  stopped           no, it cannot test the option and goes last
+    5     compute  running           yes
+    6     compute  running           no, node 5 has tested the option
+    7, 8  cinder   not installed     only node 7, as the first with this role
+    ====  =======  ================  ===========================================
     """
-    node_counts = Counter(trial for changes in nodes for trial in _list_trials(changes, changes.keys))
-    untried = {trial for trial, count in node_counts.items() if count > 1}
+    node_counts = Counter(test for changes in nodes for test in _list_canary_tests(changes, changes.keys))
+    untested = {test for test, count in node_counts.items() if count > 1}
     canaries: list[NodeChanges] = []
     for changes in nodes:
-        trials = _list_trials(changes, _list_checked_keys(changes))
-        if not canaries or trials & untried:
+        tests = _list_canary_tests(changes, _list_checked_keys(changes))
+        if not canaries or tests & untested:
             canaries.append(changes)
-            untried -= trials
+            untested -= tests
     return canaries
 
 
-def _list_trials(changes: NodeChanges, keys: Iterable[ChangedKey]) -> set[_Trial]:
-    """Return what deploying these keys of a node tries: each key with its value, and each key as such.
+def _list_canary_tests(changes: NodeChanges, keys: Iterable[ChangedKey]) -> set[_CanaryTest]:
+    """Return the canary tests that are covered by deploying these keys on a node.
 
-    The latter covers the nodes that each have a value of their own, which may all be wrong in the same way.
+    Each key produces one test for its specific value and one for any value. The second test ensures a canary even if
+    every node has a different value, because the values may all contain the same mistake.
     """
     roles = frozenset(changes.node.roles)
-    return {_Trial(roles, key.path, digest) for key in keys for digest in (key.digest, None)}
+    return {_CanaryTest(roles, key.path, digest) for key in keys for digest in (key.digest, None)}
 
 
 def _list_checked_keys(changes: NodeChanges) -> Iterable[ChangedKey]:
-    """Return the keys of which a bad value could fail the node's check.
+    """Return the keys for which the node's health check could detect a bad value.
 
-    The check expects only the services that run before the batch, or that an earlier rollout has left down.
+    The check covers only the services that were running before the batch, or that an earlier rollout left down.
     """
     if changes.condition.down:
         return changes.keys
@@ -270,7 +291,7 @@ def _list_checked_keys(changes: NodeChanges) -> Iterable[ChangedKey]:
 
 
 def _has_running_readers(key: ChangedKey, changes: NodeChanges) -> bool:
-    """Return whether, in each file that a key changes, a running daemon uses at least one of its options."""
+    """Return whether every file that the key changes has a running daemon that uses one of the changed options."""
     used_types = {option.resource_type for option in key.known_options - changes.unused_options}
     return all(option.resource_type in used_types for option in key.known_options)
 

@@ -1,4 +1,7 @@
-"""Gather what a plan needs to know about each node, from the overrides and the tracker (U34). Nothing is stored."""
+"""Find each node's undeployed changes by comparing the overrides with the deployment tracker (U34, U40).
+
+A *rendering* is the result of applying the rules to a node's data. This module does not store anything.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.desired_options import list_wanted_options
+from configdb_sync.core.overrides.desired_options import list_desired_options
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering, render
@@ -48,7 +51,10 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 
 @dataclass(frozen=True)
 class ChangeFinder:
-    """Finds the keys to deploy once the current rules are synced. Without ``nailgun``, it may find too many."""
+    """Finds the keys that will need a deployment after the current rules are synced.
+
+    If ``nailgun`` is None, the result may include keys that Fuel has already deployed.
+    """
 
     tracker: DeploymentTracker
     reader_map: ReaderMap | None
@@ -56,11 +62,11 @@ class ChangeFinder:
 
     @cached_property
     def _list_readers(self) -> Callable[[KeyPath, tuple[str, ...]], tuple[str, ...] | None]:
-        """Returns the readers of a key on a node with some roles. It is cached, because most nodes are alike."""
+        """A function that lists the tasks that read a key for given roles. It is cached, as most nodes share roles."""
         return cache(lambda key, roles: list_reading_tasks(self.reader_map, key, roles) if self.reader_map else None)
 
     def list_unknown_nodes(self, inventory: Inventory) -> list[Node]:
-        """Return the nodes that Nailgun has, but that were never synced."""
+        """Return the nodes that exist in Nailgun but have never been synced."""
         known_ids = {node.id for node in inventory.nodes}
         return [
             Node(node.uid, fqdn=node.fqdn, name=node.name, roles=node.roles)
@@ -75,27 +81,33 @@ class ChangeFinder:
         *,
         admission: Admission = Admission.NONE,
         with_values: bool = False,
-        with_stand_ins: bool = False,
+        use_representatives: bool = False,
     ) -> list[NodeChanges]:
-        """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
+        """Return the undeployed changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
-        A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
-        ``admission`` selects the blocked changes to include (U39). Only a plan needs ``with_values``. A dry run
-        may be ``with_stand_ins``, and read only one of the nodes that are alike. A rollout reads all that it changes.
+        A node without values in ConfigDB is reported as pending, because only a sync can determine its overrides.
+
+        Args:
+            admission: Which blocked changes to include (U39).
+            with_values: Whether to include the old and new values, which are needed to display a plan.
+            use_representatives: Whether to read only one node from each group of equivalent nodes. Use this only for a
+                dry run, because a real rollout must read every node that it changes.
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()
         masker = view.load_masker(rule_set)
         tracked = self._fetch_tracked_keys()
 
-        # A node without values has no rendering, and so keeps this entry.
+        # The loop below skips nodes without values in ConfigDB, so they keep this default entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
         value_finder = ValueFinder(rule_set, view.now, masker)
-        stand_ins = {node.id: node for node in nodes}
-        if with_stand_ins:
-            stand_ins = view.choose_stand_ins(nodes, rule_set, lambda node: (conditions[node.id], tracked.get(node.id)))
-        for present in _render(view, rule_set, [node for node in nodes if stand_ins[node.id] is node]):
+        representatives = {node.id: node for node in nodes}
+        if use_representatives:
+            representatives = view.choose_representatives(
+                nodes, rule_set, lambda node: (conditions[node.id], tracked.get(node.id))
+            )
+        for present in _render(view, rule_set, [node for node in nodes if representatives[node.id] is node]):
             node = present.data.node
             rendering = _admit(present, rule_set, admission, view.now)
             pending_keys = list_pending_keys(rendering)
@@ -125,10 +137,10 @@ class ChangeFinder:
                 values=value_finder.find(rendering, keys, tracked.get(node.id, ())) if with_values else (),
             )
             changes[node.id] = self._add_options(node_changes, rendering, entries, masker)
-        changes = {node.id: replace(changes[stand_ins[node.id].id], node=node) for node in nodes}
+        changes = {node.id: replace(changes[representatives[node.id].id], node=node) for node in nodes}
 
-        # The plan must know who else has a secret that has changed on any node. Those secrets are known only now, and
-        # nodes are too large to keep in memory, so they are read again.
+        # The plan must list all nodes that share a changed secret. The changed secrets are known only at this point,
+        # and the node data is too large to keep in memory, so read the nodes again.
         if secret_keys:
             for present in _render(view, rule_set, nodes, {key[0] for key in secret_keys}):
                 rendering = _admit(present, rule_set, admission, view.now)
@@ -148,7 +160,7 @@ class ChangeFinder:
     def _describe_unknown_nodes(
         self, view: OverrideView, rule_set: RuleSet, conditions: Mapping[str, NodeCondition]
     ) -> dict[str, NodeChanges]:
-        """Return entries without keys for the nodes that Fuel has but no sync has seen, by node ID."""
+        """Return an empty ``NodeChanges`` for each Fuel node that has never been synced, by node ID."""
         changes = {}
         for node in self.list_unknown_nodes(view.inventory):
             condition = conditions.get(node.id)
@@ -156,7 +168,8 @@ class ChangeFinder:
                 continue
             if condition.has_failed:
                 condition = NodeCondition("its first deployment did not finish", is_online=condition.is_online)
-            # One that cannot be synced would be reported every time, so it is pending only if it lacks an override.
+            # Mark a node that cannot be synced as pending only if a rule may apply to it. Otherwise, every rollout
+            # would report it.
             is_pending = not condition.obstacle or bool(rule_set.list_possible_rules(view.now, node))
             changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
         return changes
@@ -164,19 +177,19 @@ class ChangeFinder:
     def _add_options(
         self, changes: NodeChanges, rendering: Rendering, entries: NodeKeys, masker: Masker
     ) -> NodeChanges:
-        """Return a node's changes with what they want in the services' files, and whether that needs Fuel's tasks."""
+        """Add the desired service option values to a node's changes, and determine whether Fuel tasks are needed."""
         options = {option for key in changes.keys for option in key.options | key.dropped_options}
         if not options:
             return changes
-        wanted = {option: entry for option, entry in list_wanted_options(rendering).items() if option in options}
-        released = {option for key in changes.keys for option in key.released_options} - wanted.keys()
+        desired = {option: entry for option, entry in list_desired_options(rendering).items() if option in options}
+        released = {option for key in changes.keys for option in key.released_options} - desired.keys()
         kept, untouched = list_kept_options(entries) & released, list_untouched_options(entries) & released
         data_obstacle = self.find_data_obstacle(rendering, masker)
-        direct_obstacle = data_obstacle or direct_or_tasks.find_key_obstacle(changes.keys, wanted, kept | untouched)
-        reverted = dict(_iter_own_texts(rendering, options - wanted.keys()))
+        direct_obstacle = data_obstacle or direct_or_tasks.find_key_obstacle(changes.keys, desired, kept | untouched)
+        reverted = dict(_iter_base_values(rendering, options - desired.keys()))
         return replace(
             changes,
-            wanted_options=wanted,
+            desired_options=desired,
             reverted_options=reverted,
             kept_options=kept,
             untouched_options=untouched,
@@ -185,7 +198,7 @@ class ChangeFinder:
         )
 
     def find_data_obstacle(self, rendering: Rendering, masker: Masker) -> str | None:
-        """Return why only Fuel's tasks may write a node's options, whichever they are, or None."""
+        """Return the reason why all service options on a node must be written by Fuel tasks, or None."""
         return self._release_obstacle or direct_or_tasks.find_data_obstacle(rendering.effective, masker)
 
     @cached_property
@@ -202,10 +215,10 @@ class ChangeFinder:
         synced_digests: Mapping[KeyPath, str],
         masker: Masker,
     ) -> Iterator[ChangedKey]:
-        """Yield the keys of some of the ``entries`` that a node would have after a sync."""
+        """Yield a ``ChangedKey`` for each of ``entries``, which describe the node's keys as of the next sync."""
         node, effective = rendering.data.node, rendering.effective
         for entry in entries:
-            # Another key may have taken an option over.
+            # Do not remove an option that another key now sets.
             kept_options = list_options(effective, (CONFIGURATION_KEY,)) if entry.dropped_options else frozenset()
             yield ChangedKey(
                 masker.mask_path(entry.key),
@@ -223,7 +236,7 @@ class ChangeFinder:
     def _digest_secrets(
         self, rendering: Rendering, keys: Collection[KeyPath], masker: Masker
     ) -> dict[KeyPath, SecretDigests]:
-        """Return the digests of those keys that a service on the node may read."""
+        """Return digests of the given secret keys, omitting keys that no task on the node reads."""
         data = rendering.data
         return {
             masker.mask_path(key): SecretDigests(
@@ -235,7 +248,7 @@ class ChangeFinder:
 
 
 def _admit(rendering: Rendering, rule_set: RuleSet, admission: Admission, now: datetime) -> Rendering:
-    """Return a node's rendering as it will be once its batch has started (U39)."""
+    """Render a node's data again, including the blocked changes that its batch will unblock."""
     attempts = rendering.blocked_changes.attempts
     if admission is Admission.NONE or not attempts:
         return rendering
@@ -244,7 +257,11 @@ def _admit(rendering: Rendering, rule_set: RuleSet, admission: Admission, now: d
 
 
 def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
-    """Return whether a synced key needs a batch. A node that has failed may not run even Fuel's value (U40)."""
+    """Return whether a synced key needs to be deployed in a batch.
+
+    An override that equals the base value normally does not. A failed node is the exception, because it may not be
+    running even the base value.
+    """
     is_in_use = entry.is_withdrawn or (entry.repeats_fuel and not condition.has_failed)
     return entry.state.is_outstanding and not is_in_use
 
@@ -252,19 +269,20 @@ def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
 def _refuse_unstoppable_values(
     condition: NodeCondition, rendering: Rendering, keys: Collection[ChangedKey]
 ) -> NodeCondition:
-    """Return a node's condition with an obstacle if deploying it would use a failed value of a raw override (U39)."""
+    """Mark a node as not deployable if its deployment would apply a failed value from a raw override."""
     for address in rendering.unstoppable:
         if not condition.obstacle and any(key.path == (address.key,) for key in keys):
             return condition._replace(
-                obstacle=f"the raw override {address.location} has a failed value; correct it, or use --retry"
+                obstacle=f"the raw override {address.location} contains a value that failed in an earlier deployment;"
+                " correct it, or use --retry"
             )
     return condition
 
 
-def _iter_own_texts(
+def _iter_base_values(
     rendering: Rendering, options: Collection[ServiceOption]
 ) -> Iterator[tuple[ServiceOption, OptionTexts]]:
-    """Yield the lines that Fuel's own data gives some options. Those that Hiera joins or expands are omitted."""
+    """Yield the values that Fuel's data specifies for the options. Values that Hiera merges or expands are omitted."""
     for option in options:
         if not is_known_option(option):
             continue
@@ -279,14 +297,18 @@ def _iter_own_texts(
 
 
 def _name_changes(rendering: Rendering, key: ChangedKey, masker: Masker) -> list[str]:
-    """Return the options under a key, or else its leaves that differ from Fuel's values, or else the key itself."""
+    """Return the names of the individual settings that change with a key.
+
+    If the key sets service options, their names are returned. Otherwise, the result lists the nested keys that differ
+    from their base values, or the key itself if none differs.
+    """
     if options := key.options | key.dropped_options:
         return sorted(map(str, options))
     paths = {
         path
         for source in rendering.targets.get(key.path, ())
-        if (own_value := get_value(rendering.data.values, (source, *key.path))) is not ABSENT
-        for path in find_changed_paths(own_value, get_value(rendering.effective, (source, *key.path)), key.path)
+        if (base_value := get_value(rendering.data.values, (source, *key.path))) is not ABSENT
+        for path in find_changed_paths(base_value, get_value(rendering.effective, (source, *key.path)), key.path)
     }
     return sorted(format_key(masker.mask_path(path)) for path in paths or [key.path])
 
@@ -297,9 +319,9 @@ def _holds_secret(rendering: Rendering, key: KeyPath, masker: Masker) -> bool:
 
 
 def _digest_values(documents: Documents, key: KeyPath) -> frozenset[str]:
-    """Return the digests of a key's distinct values, whichever files hold them.
+    """Return the digests of a key's distinct values across all files.
 
-    A copy in ``globals`` is ignored, because it may stem from an earlier override.
+    If another file contains the key, the copy in ``globals`` is ignored, because it may come from an earlier override.
     """
     values = {source: value for source in documents if (value := get_value(documents[source], key)) is not ABSENT}
     return frozenset(compute_digest(value) for source, value in values.items() if source != GLOBALS or len(values) == 1)

@@ -1,8 +1,10 @@
-"""Decide whether a node's changes can be written to its services' files without any of Fuel's tasks (U38). No I/O.
+"""Decide whether a node's changes can be written directly to its configuration files, without Fuel tasks (U38).
 
-Such a *direct* batch is right only if Fuel's next deployment would write the same lines. From Fuel 9.2 on it does:
-the manifests prefer the values under ``configuration`` to their own, and a last task writes the remaining options.
-Each function here returns a reason why that may not hold, or None.
+A direct write is correct only if the next Fuel deployment would write the same values. Since Fuel 9.2, this is normally
+true: the manifests give priority to the values under the ``configuration`` key, and a final task writes the remaining
+options. Each function here returns a reason why a direct write is not safe, or None.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import ChangedKey
-from configdb_sync.core.overrides.desired_options import WantedOption
+from configdb_sync.core.overrides.desired_options import DesiredOption
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.service_options import (
     ServiceOption,
@@ -29,7 +31,10 @@ _ORDINARY_PARAMETERS = frozenset({*OPTION_PARAMETERS, "notify", "subscribe", "re
 
 
 def find_release_obstacle(task_ids: Collection[str]) -> str | None:
-    """Judge the release, given the IDs of the environment's tasks."""
+    """Return the reason why this Fuel release does not support writing options directly, or None.
+
+    The release is detected from the IDs of the environment's tasks.
+    """
     if OPTIONS_TASK not in task_ids:
         return "before Fuel 9.2, only some tasks apply service options, and the others may overwrite them"
     return None
@@ -37,27 +42,30 @@ def find_release_obstacle(task_ids: Collection[str]) -> str | None:
 
 def find_key_obstacle(
     keys: Collection[ChangedKey],
-    wanted: Mapping[ServiceOption, WantedOption],
-    returning: Collection[ServiceOption] = (),
+    desired: Mapping[ServiceOption, DesiredOption],
+    restorable: Collection[ServiceOption] = (),
 ) -> str | None:
-    """Judge a node's changed keys, given what its overrides want in the files.
+    """Return the reason why a node's changed keys require Fuel tasks, or None.
 
-    ``returning`` are the released options whose original lines are known, and are still Fuel's last word (U40).
+    Args:
+        desired: The option values that the node's overrides specify.
+        restorable: Formerly overridden options whose original values are known and still current in Fuel (U40).
     """
     for key in keys:
         name, released = format_key(key.key), key.released_options
-        if (key.is_removed or released) and not (released and released.issubset(returning)):
-            return f"only Fuel's tasks know which value {name} has without the override"
-        has_values = key.options and all(option in wanted and wanted[option].texts for option in key.options)
+        if (key.is_removed or released) and not (released and released.issubset(restorable)):
+            return f"only Fuel's tasks can determine the value of {name} without the override"
+        has_values = key.options and all(option in desired and desired[option].texts for option in key.options)
         if not (key.is_removed or has_values):
             return f"only Fuel's tasks can apply {name}"
     return None
 
 
 def find_data_obstacle(documents: Documents, masker: Masker) -> str | None:
-    """Judge a node's effective data, which includes Fuel's own ``openstack-config`` files.
+    """Return the reason why a node's effective data may cause Fuel tasks to skip options, or None.
 
-    ``configuration.mysql`` and ``notify`` are no obstacles. They only stop the last task, which changes no line then.
+    The data includes Fuel's ``openstack-config`` files. ``configuration.mysql`` and ``notify`` entries are accepted,
+    because they only stop Fuel's final options task, which then leaves the files unchanged.
     """
     entries: set[KeyPath] = set()
     for document in documents.values():
@@ -71,7 +79,7 @@ def find_data_obstacle(documents: Documents, masker: Masker) -> str | None:
             if option is None or option.resource_type not in OPTION_FILES:
                 continue
             _, written_type, _, parameter, *_ = path
-            if written_type != option.resource_type:  # It has the name of Fuel 9.0, which is no resource type.
+            if written_type != option.resource_type:  # This is a Fuel 9.0 name, not a Puppet resource type.
                 entries.add(path[:2])
             elif parameter not in _ORDINARY_PARAMETERS:
                 entries.add(path[:4])

@@ -1,7 +1,7 @@
-"""Find the edits of Hiera files that a rollout would take along (U42).
+"""Find the manual edits of Hiera files that a rollout would accept as a side effect (U42).
 
-A rollout syncs its nodes, and a sync accepts what was changed on them. So the plan asks what that sync would find. It
-does not rely on the findings, because it would then depend on when the watch last ran.
+A rollout syncs its nodes, and a sync accepts manual edits. This module previews the sync so that the rollout plan can
+list the edits. It does not use the stored findings, because they are only as recent as the last watch cycle.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from dataclasses import dataclass, field, replace
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.wording import group_by_line
-from configdb_sync.core.deploy.plan import HandEdit, RolloutPlan
-from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
+from configdb_sync.core.deploy.plan import ManualEdit, RolloutPlan
+from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
 from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.run import Run
@@ -23,24 +23,26 @@ from configdb_sync.errors import ConfigDBSyncError, NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.infrastructure.store.records import Record, RecordStore
 
-_UNCHECKED = "not checked for hand edits"
+_UNCHECKED = "not checked for manual edits"
 
 
 @dataclass
 class _NodeEdits:
-    """What is known about one node. ``accepted_keys`` names the keys whose edits an earlier sync has uploaded."""
+    """The manual edits on one node. ``accepted_keys`` lists the edited keys that an earlier sync uploaded."""
 
-    edits: tuple[HandEdit, ...] = ()
+    edits: tuple[ManualEdit, ...] = ()
     accepted_keys: str = ""
     warnings: list[str] = field(default_factory=list)
 
 
 @dataclass
-class HandEditFinder:
-    """Collects the edits for one rollout. It reads each node once, and learns the rest from the rollout's syncs.
+class ManualEditFinder:
+    """Collects the manual edits for one rollout.
+
+    Each node is read once. Later edits are taken from the rollout's sync reports.
 
     Attributes:
-        open_run: Opens a run of the nodes with these IDs, which is only used for planning.
+        open_run: Opens a sync run for the given node IDs. The run is only planned, never applied.
     """
 
     open_run: Callable[[Collection[str]], AbstractContextManager[Run]]
@@ -48,7 +50,7 @@ class HandEditFinder:
     _nodes: dict[str, _NodeEdits] = field(default_factory=dict, init=False)
 
     def add_edits(self, plan: RolloutPlan) -> RolloutPlan:
-        """Return the plan with the edits on the nodes that it syncs. A node that cannot be read gets a warning."""
+        """Return a copy of the plan that lists the manual edits on its nodes. Unreadable nodes produce a warning."""
         if new_ids := {*plan.keys, *plan.pending_ids} - self._nodes.keys():
             self._nodes |= {node_id: _NodeEdits() for node_id in sorted(new_ids, key=natural_sort_key)}
             try:
@@ -60,13 +62,13 @@ class HandEditFinder:
         return replace(plan, edits=edits, warnings=(*plan.warnings, *group_by_line(self._iter_warnings(plan))))
 
     def note_sync(self, report: Report) -> Report:
-        """Add the edits that a sync has found on the planned nodes, and return its report."""
+        """Record the manual edits that a sync found on the planned nodes, and return the report unchanged."""
         for node in report.nodes:
             if known := self._nodes.get(node.plan.node):
                 known.edits = tuple(dict.fromkeys([*known.edits, *_iter_edits(node.plan)]))
         return report
 
-    def get_edits(self, node_id: str) -> tuple[HandEdit, ...]:
+    def get_edits(self, node_id: str) -> tuple[ManualEdit, ...]:
         """Return the edits that have been found on a node so far."""
         return self._nodes.get(node_id, _NodeEdits()).edits
 
@@ -93,8 +95,8 @@ class HandEditFinder:
             node = self._nodes[node_plan.node]
             node.edits = tuple(_iter_edits(node_plan))
             node.warnings += (
-                f"{problem.file or 'the node'} cannot be synced as it is: {problem.message}; see `configdb-sync plan`,"
-                " or undo an edit with `configdb-sync node restore`"
+                f"{problem.file or 'the node'} cannot be synced in its current state: {problem.message}; see"
+                " `configdb-sync plan`, or undo an edit with `configdb-sync node restore`"
                 for problem in node_plan.problems
             )
 
@@ -104,22 +106,22 @@ class HandEditFinder:
             yield from ((node_id, warning) for warning in node.warnings)
             if node.accepted_keys and node_id in task_ids:
                 warning = (
-                    f"the tasks may read the hand edits of {node.accepted_keys}, which an earlier sync has accepted;"
-                    " `configdb-sync node restore` shows them, and can undo them"
+                    f"the tasks may read the manual edits of {node.accepted_keys}. An earlier sync accepted these"
+                    " edits. To review or undo them, run `configdb-sync node restore`"
                 )
                 yield node_id, warning
 
 
 def _may_have_edits(snapshot: NodeSnapshot, records: Mapping[str, Record]) -> bool:
-    """Return False if the files are as the last sync left them. That is far cheaper to check than planning a sync."""
+    """Return False if the files are unchanged since the last sync. This check is much cheaper than planning a sync."""
     if snapshot.errors or any(record.has_kept_changes for record in records.values()):
         return True
     recorded_digests = Counter(digest for record in records.values() for digest in record.file_digests)
     return recorded_digests != Counter(file.sha256 for file in snapshot.files.values())
 
 
-def _iter_edits(plan: NodePlan) -> Iterator[HandEdit]:
+def _iter_edits(plan: NodePlan) -> Iterator[ManualEdit]:
     for change in plan.changes:
         uploaded_leaves = set(change.value_changes)
         for leaf in change.node_changes:
-            yield HandEdit(change.path, leaf, is_discarded=leaf not in uploaded_leaves)
+            yield ManualEdit(change.path, leaf, is_discarded=leaf not in uploaded_leaves)

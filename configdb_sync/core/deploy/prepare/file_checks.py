@@ -1,15 +1,15 @@
-"""What a node's files and their readers mean for a change of options, for the plan and for each batch (U40).
+"""Determine which daemons must restart after an option changes, and whether their files allow a restart (U40).
 
-A daemon restarts if an option's line in the named file counts for it, and that file is newer than the daemon. For
-``neutron.conf:DEFAULT/debug``:
+A daemon is restarted if it takes the option from the changed file and started before the file was written. A daemon can
+read several files, in which case the last one wins. For example, if ``neutron.conf:DEFAULT/debug`` changes:
 
-======================  ==========================  ===========================================
-daemon                  its later file              outcome
-======================  ==========================  ===========================================
-neutron-server          lacks ``debug``             restarts
-neutron-metadata-agent  has ``debug=False``         is left alone, with a warning
-neutron-l3-agent        is stopped                  stays stopped, and reads the line later on
-======================  ==========================  ===========================================
+======================  =================================  =================================
+daemon                  situation                          outcome
+======================  =================================  =================================
+neutron-server          no later file sets ``debug``       is restarted
+neutron-metadata-agent  a later file sets ``debug=False``  is skipped with a warning
+neutron-l3-agent        is stopped                         reads the value at its next start
+======================  =================================  =================================
 """
 
 from __future__ import annotations
@@ -25,21 +25,24 @@ from configdb_sync.fuel.nodes.service_files import Daemon, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 
 NodeFacts: TypeAlias = Mapping[ServiceOption, OptionFacts]
-"""What one node has for the options that change there."""
+"""The inspection result for each changed service option on one node."""
 
 
 def list_deciding_readers(facts: OptionFacts) -> list[Daemon]:
-    """Return the daemons whose value changes with the option's lines in the named file."""
-    return [reader for reader in facts.readers if facts.find_winner(reader) is None]
+    """Return the daemons that take the option from the changed file, rather than from a source with higher priority."""
+    return [reader for reader in facts.readers if facts.find_shadowing_lines(reader) is None]
 
 
 def list_outdated_readers(facts: OptionFacts) -> list[Daemon]:
-    """Return the daemons that may run with another value of the option than their files have now."""
+    """Return the daemons that may be running with an outdated value of the option."""
     return [reader for reader in list_deciding_readers(facts) if facts.file and facts.file.is_outdated(reader)]
 
 
 def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
-    """Return the options' files by resource type, each as the option with the most readers sees it."""
+    """Return the options' configuration files by resource type.
+
+    If several options share a file, the inspection result that lists the most daemons is used.
+    """
     files: dict[str, ServiceFile] = {}
     for option, facts in node_facts.items():
         known = files.get(option.resource_type)
@@ -49,22 +52,23 @@ def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
 
 
 def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> Iterator[tuple[str, str]]:
-    """Yield a node ID and a message for each line on which a restart would fail, apart from the options' own.
+    """Yield ``(node ID, message)`` for each existing configuration line that would make a restart fail.
 
-    Such a line was added since the daemon started, so the rollback of a batch would not help. Raises ``BusError``.
+    The options that the rollout changes are excluded. Any other invalid line was added after the daemon started, and
+    rolling back the batch would not remove it. Raises ``BusError``.
     """
     files = {node_id: _collect_files(node_facts) for node_id, node_facts in nodes.items()}
     for node_id, node_files in files.items():
         for problem in dict.fromkeys(problem for file in node_files.values() for problem in file.problems):
-            yield node_id, sanitize_line(f"{problem}; correct that before the service is restarted")
+            yield node_id, sanitize_line(f"{problem}; correct the file before the service is restarted")
     for node_id, lines in services.find_rejected_lines(files).items():
         own_lines = {(facts.file.own.path, facts.title.lower()) for facts in nodes[node_id].values() if facts.file}
-        # A service that cannot be asked is no reason to refuse. The plan has a note about that.
+        # Do not refuse the rollout if a service cannot be queried. The plan already contains a note about it.
         for line in () if isinstance(lines, NodeError) else lines:
             if (line.path, line.title.lower()) not in own_lines:
                 message = (
-                    f"line {line.number} of {line.path} ({line.title}) {line.fault}, and the file has"
-                    " changed since the service started; correct the line or, if it does no harm, restart the service"
-                    " by hand"
+                    f"line {line.number} of {line.path} ({line.title}) {line.fault}, and the file has changed since"
+                    " the service started. Correct the line. If the line is harmless, you can instead restart the"
+                    " service manually"
                 )
                 yield node_id, sanitize_line(message)

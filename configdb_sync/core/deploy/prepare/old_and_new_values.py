@@ -1,7 +1,10 @@
-"""The old and new values that a plan shows (U40). This module does no I/O.
+"""Compute the old and new values that a rollout plan displays (U40).
 
-The old value is the one that the node runs, so a sync does not change it. The tracker has only its digest. It is
-found again by rendering the present and former rules until they give that digest.
+The old value is the last deployed value, so a sync does not change it. The deployment tracker stores only a digest of
+this value. To recover the value, this module applies current and former rules until the result matches the digest. A
+*leaf* is a single value inside a nested mapping, such as ``rabbit.user``.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -27,17 +30,17 @@ from configdb_sync.core.overrides.rendering import Rendering, get_blocks, render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
 from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, Survey, parse_texts
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")
-_NO_FACTS = OptionFacts(problem="the node was not asked")
+_NO_FACTS = OptionFacts(problem="the node was not queried")
 _MAX_RENDERINGS = 50
-"""Many rules inside one mapping have too many combinations to try them all."""
+"""The maximum number of rule combinations to try. A mapping with many rules has too many to try them all."""
 
 
 @dataclass
 class ValueFinder:
-    """Finds the values of one node after another. ``masker`` learns their secrets on the way."""
+    """Finds the old and new values of changed keys, node by node. Any secrets found are added to ``masker``."""
 
     rule_set: RuleSet
     now: datetime
@@ -46,12 +49,15 @@ class ValueFinder:
     def find(
         self, rendering: Rendering, keys: Collection[ChangedKey], tracked: Collection[KeyDeployment]
     ) -> tuple[PlannedValue, ...]:
-        """Return the leaves that change with a node's ``keys``, masked. A key without one is returned as a whole."""
+        """Return the individual values that change under a node's ``keys``, with secrets masked.
+
+        If no nested value of a key changes, the key is returned as a whole.
+        """
         data, paths = rendering.data, {key.path for key in keys}
         values: list[PlannedValue] = []
         for key in keys:
             if any(key.path[:length] in paths for length in range(1, len(key.path))):
-                continue  # The mapping around it has changed too, and includes its leaves.
+                continue  # A parent mapping has changed too, and already covers this key.
             deployed = self._find_deployed(data, key.path, tracked)
             self._learn_secrets(key.path[0], (data.values, deployed or {}, rendering.effective))
             compare = _compare_resources if key.path[0] == CONFIGURATION_KEY else _compare_values
@@ -64,7 +70,7 @@ class ValueFinder:
         return tuple(values)
 
     def _find_deployed(self, data: NodeData, path: KeyPath, tracked: Collection[KeyDeployment]) -> Documents | None:
-        """Return a node's data with the overrides of a key that were last deployed, or None if they are unknown."""
+        """Return a node's data with the key's last deployed overrides applied, or None if they are unknown."""
         entries = [entry for entry in tracked if is_overlapping(entry.key, path)]
         is_untracked = not entries and any(is_overlapping(entry.key, path) for entry in data.synced_digests)
         # After a deployment that has failed, some services may have one value and some another.
@@ -79,7 +85,7 @@ class ValueFinder:
         return None
 
     def _render_candidates(self, data: NodeData, keys: Collection[KeyPath]) -> Iterator[Rendering]:
-        """Yield a node's rendering for each choice of one rule per key, with and without its raw overrides."""
+        """Render a node's data for every combination of one rule per key, both with and without raw overrides."""
         choices: list[list[Rule | None]] = []
         for key in keys:
             rules = (*self._known_rules.get((key, data.node.id), ()), *self._known_rules.get((key, None), ()))
@@ -94,19 +100,23 @@ class ValueFinder:
 
     @cached_property
     def _known_rules(self) -> Mapping[tuple[KeyPath, str | None], Sequence[Rule]]:
-        """The present and former rules by key and node ID, which is None for the wider scopes."""
+        """The current and former rules by ``(key, node ID)``. The ID is None for role and environment rules."""
         rules = defaultdict(list)
         for rule in (*self.rule_set.former_rules, *self.rule_set.rules):
             rules[rule.key, rule.scope.name if rule.scope.kind == "node" else None].append(rule)
         return rules
 
     def _learn_secrets(self, top_key: str, versions: Iterable[Documents]) -> None:
-        """Scan only one top-level key. Fuel gives all nodes the same passwords, and the masker knows those of one."""
+        """Add the secrets under one top-level key to the masker.
+
+        Other keys do not need to be scanned. Fuel gives all nodes the same passwords, and the masker was already loaded
+        with the passwords of one node.
+        """
         blocks = (block for documents in versions for block in get_blocks(documents, top_key).values())
         self.masker = self.masker.with_secrets_in({top_key: block} for block in blocks)
 
     def _mask(self, leaf: PlannedValue) -> PlannedValue:
-        # A key that holds a copy of a secret on one side is likely to hold an unknown secret on the other.
+        # If either the old or the new value is a copy of a known secret, the other value is probably a secret too.
         for shown in (leaf.before, leaf.after):
             self.masker = self.masker.with_keys_of_copies(shown.value, leaf.key)
         before, after = (
@@ -116,7 +126,11 @@ class ValueFinder:
 
 
 def _choose_reader(data: NodeData, path: KeyPath, before: Documents, after: Documents) -> NodeData:
-    """Return a node's data as its readers see it. If a key changes only in the file of some classes, that is theirs."""
+    """Return a node's data with the Hiera hierarchy in which the change of a key is visible.
+
+    Some files are outside the normal hierarchy and apply only to specific Puppet classes. If the key changes only in
+    such files, they are placed at the top of the hierarchy.
+    """
     sources = [
         source
         for source in data.values
@@ -127,7 +141,7 @@ def _choose_reader(data: NodeData, path: KeyPath, before: Documents, after: Docu
 
 
 def _look_up(data: NodeData, documents: Documents, path: KeyPath) -> JsonOrAbsent:
-    """Return the value that wins a merging lookup, passing over what ``globals`` has copied from an override."""
+    """Return a key's highest-priority value. If ``globals`` contains a copy of an override, it is searched last."""
     has_copy = any(is_overlapping(copy.input_key, path) for copy in data.ledger.copied)
     sources = sorted(data.hierarchy, key=lambda source: has_copy and source == GLOBALS)
     values = (get_value(documents, (source, *path)) for source in sources)
@@ -135,10 +149,10 @@ def _look_up(data: NodeData, documents: Documents, path: KeyPath) -> JsonOrAbsen
 
 
 def _compare_values(
-    data: NodeData, key: ChangedKey, deployed: Documents | None, wanted: Documents
+    data: NodeData, key: ChangedKey, deployed: Documents | None, desired: Documents
 ) -> Iterator[PlannedValue]:
-    """Yield the leaves of a key that differ, or else the key itself."""
-    new_value = _look_up(data, wanted, key.path)
+    """Yield each nested value of a key that changes, or the whole key if there is no such value."""
+    new_value = _look_up(data, desired, key.path)
     if deployed is None:
         yield PlannedValue(key.path, key.key, _UNKNOWN, ShownValue.build(new_value))
         return
@@ -149,12 +163,12 @@ def _compare_values(
 
 
 def _compare_resources(
-    data: NodeData, key: ChangedKey, deployed: Documents | None, wanted: Documents
+    data: NodeData, key: ChangedKey, deployed: Documents | None, desired: Documents
 ) -> Iterator[PlannedValue]:
-    """Yield each option under a key of ``configuration`` once, and each other parameter of a resource."""
-    documents = (*(deployed or {}).values(), *wanted.values())
+    """Compare a key under ``configuration``, yielding one entry per service option or other resource parameter."""
+    documents = (*(deployed or {}).values(), *desired.values())
     leaves = [leaf for document in documents for leaf in iter_option_leaves(key.path, get_value(document, key.path))]
-    # Fuel writes `configuration: {}`. The tasks merge all files, so an empty mapping is no leaf if another fills it.
+    # Fuel writes `configuration: {}`. The tasks merge all files, so ignore an empty mapping that another file fills.
     filled_paths = {path[:length] for path, _ in leaves for length in range(len(path))}
     paths = {path for path, value in leaves if value != {} or path not in filled_paths}
     options = {option: option.resource_type for option in key.dropped_options if is_file_option(option)}
@@ -166,16 +180,16 @@ def _compare_resources(
             options[option] = path[1]  # Fuel 9.0 has other names for some types.
         elif is_prefix(key.path, path):
             before = _UNKNOWN if deployed is None else ShownValue.build(_look_up(data, deployed, path))
-            yield PlannedValue(path, key.key, before, ShownValue.build(_look_up(data, wanted, path)))
+            yield PlannedValue(path, key.key, before, ShownValue.build(_look_up(data, desired, path)))
     for option, type_name in sorted(options.items()):
         resource = (CONFIGURATION_KEY, type_name, option.title)
         before = (deployed is not None and _look_up_option(data, deployed, resource)) or _UNKNOWN
-        after = _look_up_option(data, wanted, resource) or _FUELS_VALUE
+        after = _look_up_option(data, desired, resource) or _FUELS_VALUE
         yield PlannedValue((*resource, "value"), key.key, before, after, option)
 
 
 def _look_up_option(data: NodeData, documents: Documents, resource: KeyPath) -> ShownValue | None:
-    """Return what ``configuration`` says about an option's line, or None if it leaves that to Fuel's manifests."""
+    """Return the option value that the ``configuration`` key specifies, or None if Fuel's manifests determine it."""
     if _look_up(data, documents, (*resource, "ensure")) == "absent":
         return ShownValue("absent")
     value = _look_up(data, documents, (*resource, "value"))
@@ -183,32 +197,37 @@ def _look_up_option(data: NodeData, documents: Documents, resource: KeyPath) -> 
 
 
 def add_option_facts(
-    plan: RolloutPlan, survey: Survey, masker: Masker, nodes: Mapping[str, NodeChanges]
+    plan: RolloutPlan, inspection: OptionInspection, masker: Masker, nodes: Mapping[str, NodeChanges]
 ) -> RolloutPlan:
-    """Return the plan with what the nodes report as the old values of its options. A service may call one secret."""
-    # What is secret for one node's service is so on the nodes that could not be asked too.
-    masker = masker.with_secrets(keys=find_secret_options(survey, masker))
+    """Return a copy of the plan in which the old option values are the values reported by the nodes.
+
+    Options that a service declares as secret are masked.
+    """
+    # If any node reports an option as secret, also mask it for the nodes that could not be queried.
+    masker = masker.with_secrets(keys=find_secret_options(inspection, masker))
     values, direct_ids = {}, {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
     for node_id, leaves in plan.values.items():
-        facts = {ServiceOption(*question.name): entry for question, entry in survey.get(node_id, {}).items()}
-        shown = [_show_way_back(leaf, facts, nodes[node_id]) for leaf in leaves] if node_id in direct_ids else leaves
+        facts = {ServiceOption(*query.name): entry for query, entry in inspection.get(node_id, {}).items()}
+        shown = (
+            [_add_restored_value(leaf, facts, nodes[node_id]) for leaf in leaves] if node_id in direct_ids else leaves
+        )
         values[node_id] = tuple(
             _apply_facts(leaf, facts.get(leaf.option, _NO_FACTS), masker) if leaf.option else leaf for leaf in shown
         )
     return replace(plan, values=values)
 
 
-def _show_way_back(
+def _add_restored_value(
     leaf: PlannedValue, facts: Mapping[ServiceOption, OptionFacts], changes: NodeChanges
 ) -> PlannedValue:
-    """Return a leaf with the unmasked line that a direct batch puts back, if its option is no longer overridden."""
+    """If an option is no longer overridden, set its planned value to the unmasked value that will be restored."""
     if leaf.option not in changes.kept_options | changes.untouched_options or leaf.option not in facts:
         return leaf
     entry = facts[leaf.option]
     texts = entry.original if leaf.option in changes.kept_options else entry.texts
     if texts is None:
         return leaf
-    if entry.readers and all(map(entry.find_winner, entry.readers)):
+    if entry.readers and all(map(entry.find_shadowing_lines, entry.readers)):
         return replace(leaf, after=ShownValue.build(entry.value))
     return replace(leaf, after=ShownValue("value", parse_texts(texts)) if texts else ShownValue("absent"))
 
@@ -228,11 +247,11 @@ def _apply_facts(leaf: PlannedValue, facts: OptionFacts, masker: Masker) -> Plan
 
 
 def group_values(plan: RolloutPlan) -> list[tuple[PlannedValue, list[str]]]:
-    """Return each distinct change of a plan with the IDs of its nodes, in the order of the nodes."""
+    """Return each distinct value change in a plan with the IDs of the affected nodes, in node order."""
     groups: dict[tuple[object, ...], tuple[PlannedValue, list[str]]] = {}
     for node_id in plan.keys:
         for leaf in plan.values.get(node_id, ()):
-            # Digests stand for the values, because lists and mappings are not hashable, and Python takes 1 for true.
+            # Group by digest, because lists and mappings are not hashable, and because 1 == True in Python.
             sides = ((shown.kind, compute_digest(shown.value)) for shown in (leaf.before, leaf.after))
             groups.setdefault((leaf.cause, leaf.key, *sides), (leaf, []))[1].append(node_id)
     return list(groups.values())

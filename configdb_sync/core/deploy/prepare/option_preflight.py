@@ -1,4 +1,7 @@
-"""Ask the nodes of a plan about its options, before anything restarts (U38, U40). ``preflight_results`` decides."""
+"""Run preflight checks of the planned service options on the nodes, before any restart (U38, U40).
+
+This module queries the nodes, and ``preflight_results`` evaluates their responses.
+"""
 
 from __future__ import annotations
 
@@ -17,30 +20,30 @@ from configdb_sync.core.deploy.prepare.preflight_results import (
     FileReplies,
     Replies,
     add_endangered_files,
-    add_objections,
+    add_preflight_problems,
     add_skipped_keys,
+    classify_changes,
     drop_keys,
-    judge_changes,
-    list_questions,
-    select_wanted,
+    list_option_queries,
+    select_overridden,
 )
 from configdb_sync.core.overrides.option_warning_cache import update_name_problems
 from configdb_sync.errors import BusError
-from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
-from configdb_sync.fuel.nodes.option_facts import OptionQuestions, Survey
+from configdb_sync.fuel.nodes.option_definitions import OptionQuery
+from configdb_sync.fuel.nodes.option_facts import OptionInspection, OptionQueries
 from configdb_sync.fuel.nodes.services import NodeServices
 
 
 @dataclass
 class PlanOptionCheck:
-    """Makes the plans of one rollout. If the nodes cannot be asked, that is only a warning.
+    """Builds rollout plans that include preflight results. Unreachable nodes only produce a warning.
 
     Attributes:
-        services: None if the nodes are directories.
-        skipped_keys: By node ID, the keys that the last plan has found to need no batch, or to have no effect.
+        services: Access to the services on the nodes, or None if the nodes are local directories.
+        skipped_keys: The keys that the last plan skipped because they are already in use or have no effect, by node ID.
     """
 
-    survey: Callable[[OptionQuestions], Survey]
+    inspect_options: Callable[[OptionQueries], OptionInspection]
     services: NodeServices | None
     load_masker: Callable[[], Masker]
     cache_file: Path
@@ -51,23 +54,26 @@ class PlanOptionCheck:
     def plan(
         self, nodes: Sequence[NodeChanges], build: Callable[[Sequence[NodeChanges]], RolloutPlan], options: PlanOptions
     ) -> RolloutPlan:
-        """Return what ``build`` makes of the nodes once those in its batches have been asked, with their objections."""
+        """Return a rollout plan that includes the errors and warnings from the preflight checks.
+
+        ``build`` is called twice: first to find the nodes to query, and then to plan with their responses.
+        """
         due_ids = build(nodes).keys.keys()
         due = {changes.node.id: changes for changes in nodes if changes.node.id in due_ids}
-        replies = self._ask(due)
+        replies = self._query_nodes(due)
         settled, ignored, planned = {}, {}, dict(due)
-        for node_id in replies.survey:
+        for node_id in replies.inspection:
             facts = replies.get_facts(node_id)
-            planned[node_id], settled[node_id], ignored[node_id] = judge_changes(due[node_id], facts, options)
-        self.skipped_keys = {node_id: settled[node_id] + ignored[node_id] for node_id in replies.survey}
+            planned[node_id], settled[node_id], ignored[node_id] = classify_changes(due[node_id], facts, options)
+        self.skipped_keys = {node_id: settled[node_id] + ignored[node_id] for node_id in replies.inspection}
         plan = build([planned.get(changes.node.id, changes) for changes in nodes])
-        if replies.survey:
+        if replies.inspection:
             masker = self.load_masker()
             problems = update_name_problems(
-                self.cache_file, select_wanted(replies.survey, due), dry_run=self.is_dry_run
+                self.cache_file, select_overridden(replies.inspection, due), dry_run=self.is_dry_run
             )
-            plan = add_objections(plan, due, replies, problems, masker)
-            plan = add_option_facts(plan, replies.survey, masker, planned)
+            plan = add_preflight_problems(plan, due, replies, problems, masker)
+            plan = add_option_facts(plan, replies.inspection, masker, planned)
         return add_skipped_keys(add_endangered_files(plan, due, self._read_files(plan)), settled, ignored)
 
     def hide_skipped_keys(self, changes: NodeChanges) -> NodeChanges:
@@ -75,31 +81,34 @@ class PlanOptionCheck:
         effects = {key.effect for key in self.skipped_keys.get(changes.node.id, ())}
         return drop_keys(changes, [key for key in changes.keys if key.effect in effects])
 
-    def _ask(self, nodes: Mapping[str, NodeChanges]) -> Replies:
-        questions = {node_id: group for node_id, changes in nodes.items() if (group := list_questions(changes))}
+    def _query_nodes(self, nodes: Mapping[str, NodeChanges]) -> Replies:
+        queries = {node_id: group for node_id, changes in nodes.items() if (group := list_option_queries(changes))}
         # A rollout plans again after its first sync, usually with the same options.
-        if questions != self._replies.questions:
-            replies = Replies(questions, self._judge_originals(self.survey(questions), nodes))
+        if queries != self._replies.queries:
+            replies = Replies(queries, self._validate_originals(self.inspect_options(queries), nodes))
             with suppress(BusError):
-                facts = {node_id: replies.get_facts(node_id) for node_id in replies.survey}
+                facts = {node_id: replies.get_facts(node_id) for node_id in replies.inspection}
                 errors = list(find_file_errors(self.services, facts)) if self.services else []
                 replies = replies._replace(file_errors=errors)
             self._replies = replies
         return self._replies
 
-    def _judge_originals(self, survey: Survey, nodes: Mapping[str, NodeChanges]) -> Survey:
-        """Return a survey in which the services have also judged the original lines that would come back."""
-        trials: dict[str, list[OptionQuestion]] = defaultdict(list)
-        for node_id, node_facts in survey.items():
-            for question, facts in node_facts.items():
-                if question.name in nodes[node_id].kept_options and facts.original:
-                    trials[node_id].append(question._replace(texts=facts.original))
-        for node_id, node_facts in self.survey(trials).items():
-            survey[node_id] |= {question._replace(texts=()): facts for question, facts in node_facts.items()}
-        return survey
+    def _validate_originals(self, inspection: OptionInspection, nodes: Mapping[str, NodeChanges]) -> OptionInspection:
+        """Extend the inspection results by validating the original option values that would be restored."""
+        originals: dict[str, list[OptionQuery]] = defaultdict(list)
+        for node_id, node_facts in inspection.items():
+            for query, facts in node_facts.items():
+                if query.name in nodes[node_id].kept_options and facts.original:
+                    originals[node_id].append(query._replace(texts=facts.original))
+        for node_id, node_facts in self.inspect_options(originals).items():
+            inspection[node_id] |= {query._replace(texts=()): facts for query, facts in node_facts.items()}
+        return inspection
 
     def _read_files(self, plan: RolloutPlan) -> FileReplies:
-        """Return the services' files on the nodes that will run tasks, as far as they can be read."""
+        """Read the service configuration files on the nodes that will run Fuel tasks.
+
+        MCollective errors are ignored.
+        """
         task_ids = [node_id for batch in plan.batches if not batch.is_direct for node_id in batch.node_ids]
         if self.services is not None and not plan.is_noop:
             with suppress(BusError):

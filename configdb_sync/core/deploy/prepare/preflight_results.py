@@ -1,4 +1,7 @@
-"""Fit a plan to what the nodes have said about their files, daemons and services (U38, U40). No I/O."""
+"""Update a rollout plan with the results of the preflight checks on the nodes (U38, U40).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +27,13 @@ from configdb_sync.core.overrides.option_validation import (
 )
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_same_option
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionQuestions, Survey
+from configdb_sync.fuel.nodes.option_definitions import OptionQuery
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
 from configdb_sync.fuel.nodes.service_files import ServiceFile
 
 _REJECTION_HINT = "correct or remove the override"
 _UNWRITABLE = re.compile(r"[\t\n\v\f\r]")
-"""Puppet's types reject a tab, which fails Fuel's task, and would write a line break as it is."""
+"""Characters that Puppet cannot write in an option value. A tab fails the task, and a line break is not escaped."""
 
 
 FileReplies: TypeAlias = Mapping[str, Mapping[str, ServiceFile] | NodeError]
@@ -38,21 +41,25 @@ FileReplies: TypeAlias = Mapping[str, Mapping[str, ServiceFile] | NodeError]
 
 
 class Replies(NamedTuple):
-    """What the nodes have said. ``file_errors`` are pairs of node ID and message."""
+    """The nodes' responses to the preflight checks. ``file_errors`` contains ``(node ID, message)`` pairs."""
 
-    questions: OptionQuestions
-    survey: Survey
+    queries: OptionQueries
+    inspection: OptionInspection
     file_errors: Sequence[tuple[str, str]] = ()
 
     def get_facts(self, node_id: str) -> NodeFacts:
-        """Return what one node has said."""
-        return {ServiceOption(*question.name): facts for question, facts in self.survey.get(node_id, {}).items()}
+        """Return one node's preflight results, by option."""
+        return {ServiceOption(*query.name): facts for query, facts in self.inspection.get(node_id, {}).items()}
 
 
-def judge_changes(
+def classify_changes(
     changes: NodeChanges, facts: NodeFacts, options: PlanOptions
 ) -> tuple[NodeChanges, tuple[ChangedKey, ...], tuple[ChangedKey, ...]]:
-    """Return the changes that a node's batch must make, the keys that need no batch, and those that have no effect."""
+    """Classify a node's changes according to its preflight results.
+
+    Returns:
+        A tuple of the changes to deploy, the keys that are already in use, and the keys that would have no effect.
+    """
     in_use = _find_keys_in_use(changes, facts)
     changes = replace(changes, keys=tuple(replace(key, is_in_use=key in in_use) for key in changes.keys))
     settled = _find_settled_keys(changes) if options.allows_direct else ()
@@ -60,52 +67,53 @@ def judge_changes(
     return _add_facts(drop_keys(changes, settled + ignored), facts), settled, ignored
 
 
-def select_wanted(survey: Survey, nodes: Mapping[str, NodeChanges]) -> Survey:
-    """Return a survey without the options that are no longer overridden."""
+def select_overridden(inspection: OptionInspection, nodes: Mapping[str, NodeChanges]) -> OptionInspection:
+    """Return the inspection results without the options that are no longer overridden."""
     return {
-        node_id: {
-            question: facts for question, facts in node_facts.items() if question.name in nodes[node_id].wanted_options
-        }
-        for node_id, node_facts in survey.items()
+        node_id: {query: facts for query, facts in node_facts.items() if query.name in nodes[node_id].desired_options}
+        for node_id, node_facts in inspection.items()
     }
 
 
-def add_objections(
+def add_preflight_problems(
     plan: RolloutPlan,
     nodes: Mapping[str, NodeChanges],
     replies: Replies,
     name_problems: Mapping[str, Mapping[str, str]],
     masker: Masker,
 ) -> RolloutPlan:
-    """Return a plan with what the services and their files have against its options."""
-    survey = select_wanted(replies.survey, nodes)
+    """Return a copy of the plan with errors and warnings about invalid options and configuration files."""
+    inspection = select_overridden(replies.inspection, nodes)
     warnings = [
         (node_id, warning.message)
-        for warning, node_ids in collect_warnings(survey, name_problems, masker).items()
+        for warning, node_ids in collect_warnings(inspection, name_problems, masker).items()
         for node_id in node_ids
     ]
     errors: list[tuple[str, str]] = []
     planned_ids = plan.keys.keys()
     for node_id, message in replies.file_errors:
-        # The tasks that repair a node may well be what corrects the line.
+        # On a failed node, an invalid line is only a warning, because the Fuel tasks may correct it.
         is_harmless = node_id not in planned_ids or nodes[node_id].condition.has_failed or plan.is_noop
         (warnings if is_harmless else errors).append((node_id, message))
-    for node_id in filter(survey.__contains__, planned_ids):
-        for question, facts in survey[node_id].items():
-            objection = _describe_bad_value(nodes[node_id], question, facts, masker)
-            if objection and _may_be_way_back(nodes[node_id], question, facts):
-                warnings.append((node_id, objection))
-            elif objection:
-                errors.append((node_id, f"{objection}; {_REJECTION_HINT}"))
+    for node_id in filter(inspection.__contains__, planned_ids):
+        for query, facts in inspection[node_id].items():
+            problem = _describe_bad_value(nodes[node_id], query, facts, masker)
+            if problem and _may_be_revert(nodes[node_id], query, facts):
+                warnings.append((node_id, problem))
+            elif problem:
+                errors.append((node_id, f"{problem}; {_REJECTION_HINT}"))
     for node_id in plan.restarts:
         warnings += (
-            (node_id, text) for text in _describe_foreign_changes(replies.get_facts(node_id), plan.restarts[node_id])
+            (node_id, text) for text in _describe_other_file_changes(replies.get_facts(node_id), plan.restarts[node_id])
         )
     return _add_messages(plan, warnings, errors)
 
 
 def add_endangered_files(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], replies: FileReplies) -> RolloutPlan:
-    """Return a plan that names the files which its tasks would damage. It is refused if it changes one."""
+    """Return a copy of the plan that warns about configuration files that Fuel tasks would damage.
+
+    If the plan changes an option in such a file, an error is added instead of a warning.
+    """
     dangers: list[tuple[str, str]] = []
     errors: list[tuple[str, str]] = []
     for node_id, files in replies.items():
@@ -119,7 +127,7 @@ def add_endangered_files(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], re
 def _add_messages(
     plan: RolloutPlan, warnings: Collection[tuple[str, str]], errors: Collection[tuple[str, str]] = ()
 ) -> RolloutPlan:
-    """Return a plan with further messages, each given with a node ID."""
+    """Return a copy of the plan with additional warnings and errors, given as ``(node ID, message)`` pairs."""
     all_warnings = dict.fromkeys((*plan.warnings, *group_by_line(warnings)))
     return replace(plan, warnings=tuple(all_warnings), errors=(*plan.errors, *group_by_line(errors)))
 
@@ -127,10 +135,10 @@ def _add_messages(
 def add_skipped_keys(
     plan: RolloutPlan, settled: Mapping[str, tuple[ChangedKey, ...]], ignored: Mapping[str, tuple[ChangedKey, ...]]
 ) -> RolloutPlan:
-    """Return a plan that explains why it leaves these keys out. See ``judge_changes``."""
+    """Return a copy of the plan that explains why the given keys are skipped. See ``classify_changes``."""
     settled = {node_id: keys for node_id, keys in settled.items() if keys}
     notes = [
-        (node_id, f"{format_key(key.key)} needs no restart, because the service already runs with that value")
+        (node_id, f"{format_key(key.key)} does not need a restart, because the service already runs with that value")
         for node_id, keys in settled.items()
         for key in keys
     ]
@@ -147,19 +155,19 @@ def add_skipped_keys(
     )
 
 
-def list_questions(changes: NodeChanges) -> list[OptionQuestion]:
-    """Return what to ask a node about its changes."""
+def list_option_queries(changes: NodeChanges) -> list[OptionQuery]:
+    """Return the preflight queries for a node's changed service options."""
     options = {option for key in changes.keys for option in key.known_options}
-    texts = {option: wanted.texts for option, wanted in changes.wanted_options.items()}
-    return [OptionQuestion(*option, texts.get(option, ())) for option in sorted(options)]
+    texts = {option: desired.texts for option, desired in changes.desired_options.items()}
+    return [OptionQuery(*option, texts.get(option, ())) for option in sorted(options)]
 
 
 def _find_new_texts(changes: NodeChanges, facts: NodeFacts) -> dict[ServiceOption, OptionTexts]:
-    """Return the lines that a direct batch would leave, for the options of which they are known."""
-    texts = {option: wanted.texts for option, wanted in changes.wanted_options.items()}
+    """Return the values that the options would have after a direct write. Unknown values are omitted."""
+    texts = {option: desired.texts for option, desired in changes.desired_options.items()}
     texts |= {option: facts[option].texts for option in changes.untouched_options}
     for option in changes.kept_options:
-        # The override may have been the repair of a bad line, which the tasks then remove.
+        # Do not restore an invalid original value, which the override may have fixed. Running Fuel tasks removes it.
         if (original := facts[option].original) is not None and not facts[option].description.is_rejected:
             texts[option] = original
     return {option: lines for option, lines in texts.items() if option in facts}
@@ -175,7 +183,7 @@ def _is_in_use(facts: OptionFacts, texts: OptionTexts) -> bool:
 
 
 def _find_keys_in_use(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
-    """Return the keys with whose options a node's daemons already run."""
+    """Return the keys whose new option values are already in use by the node's daemons."""
     condition = changes.condition
     if condition.has_failed or condition.has_unchecked_lines:
         return ()
@@ -186,14 +194,17 @@ def _find_keys_in_use(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKe
 
 
 def _find_settled_keys(changes: NodeChanges) -> tuple[ChangedKey, ...]:
-    """Return the keys that need no batch. A value that only Fuel's tasks have brought still needs its health check."""
+    """Return the keys that are already in use and do not need a batch.
+
+    A value that Fuel tasks applied outside a rollout is excluded, because it still needs a health check.
+    """
     if changes.failures:
         return ()
     return tuple(key for key in changes.keys if key.is_in_use and (key.was_deployed or not key.was_read))
 
 
 def find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
-    """Return the keys with an option that all of its readers take from elsewhere."""
+    """Return the keys that have no effect, because every daemon reads one of their options from another place."""
     options = _find_ignored_options(changes, facts)
     return tuple(key for key in _iter_option_keys(changes) if key.options & options)
 
@@ -202,7 +213,7 @@ def _find_ignored_options(changes: NodeChanges, facts: NodeFacts) -> set[Service
     texts = _find_new_texts(changes, facts)
     planned = list_planned_lines(texts)
     ignored = set()
-    for option in changes.wanted_options.keys() & texts:
+    for option in changes.desired_options.keys() & texts:
         wrong_section = find_wrong_section(facts[option], planned) if texts[option] else None
         if is_ignored(facts[option], texts[option], planned) or (wrong_section and wrong_section.is_ignored):
             ignored.add(option)
@@ -210,14 +221,17 @@ def _find_ignored_options(changes: NodeChanges, facts: NodeFacts) -> set[Service
 
 
 def _iter_option_keys(changes: NodeChanges) -> Iterator[ChangedKey]:
-    """Yield the keys that have nothing but options of known files. One for all of ``configuration`` may have more."""
+    """Yield the keys that only set options in known configuration files.
+
+    An override of the whole ``configuration`` block is excluded, because it may contain other settings.
+    """
     for key in changes.keys:
         if key.path[1:] and key.known_options and key.known_options == key.options | key.dropped_options:
             yield key
 
 
 def drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChanges:
-    """Return a node's changes as if some keys of ``_iter_option_keys`` had not changed."""
+    """Return a node's changes without the ``dropped`` keys, which must only set options in known files."""
     if not dropped:
         return changes
     keys = tuple(key for key in changes.keys if key not in dropped)
@@ -229,21 +243,24 @@ def drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChan
         keys=keys,
         changed_names=tuple(name for name in changes.changed_names if name not in set(map(str, gone))),
         values=tuple(leaf for leaf in changes.values if leaf.option not in gone),
-        wanted_options={option: wanted for option, wanted in changes.wanted_options.items() if option not in gone},
+        desired_options={option: desired for option, desired in changes.desired_options.items() if option not in gone},
         kept_options=changes.kept_options - gone,
         untouched_options=changes.untouched_options - gone,
     )
-    return _judge_keys_again(changes)
+    return _update_direct_obstacle(changes)
 
 
-def _judge_keys_again(changes: NodeChanges) -> NodeChanges:
-    returning = changes.kept_options | changes.untouched_options
-    obstacle = changes.data_obstacle or find_key_obstacle(changes.keys, changes.wanted_options, returning)
+def _update_direct_obstacle(changes: NodeChanges) -> NodeChanges:
+    restorable = changes.kept_options | changes.untouched_options
+    obstacle = changes.data_obstacle or find_key_obstacle(changes.keys, changes.desired_options, restorable)
     return replace(changes, direct_obstacle=obstacle)
 
 
 def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
-    """Return a node's changes with the daemons that restart, and without a way back that lacks a usable copy."""
+    """Add the daemons that will restart to a node's changes.
+
+    Options without a usable backup are removed from ``kept_options``, so that Fuel tasks revert them instead.
+    """
     facts = {option: facts[option] for key in changes.keys for option in key.known_options}
     if any(not (entry.file or entry.lacks_file) for entry in facts.values()):
         return changes
@@ -262,11 +279,11 @@ def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
         idle_agents=frozenset(reader.name for reader in readers if reader.is_idle),
         unused_options=frozenset(option for option, entry in facts.items() if entry.file and not entry.readers),
     )
-    return _judge_keys_again(changes)
+    return _update_direct_obstacle(changes)
 
 
-def _describe_foreign_changes(facts: NodeFacts, restarts: Collection[str]) -> list[str]:
-    """Return a note for each file that is newer than a daemon that restarts. What has changed in it is unknown."""
+def _describe_other_file_changes(facts: NodeFacts, restarts: Collection[str]) -> list[str]:
+    """Return a note for each file that was modified after its daemon started, if that daemon will be restarted."""
     readers = (reader for entry in facts.values() for reader in entry.readers if reader.name in restarts)
     return [
         sanitize_line(f"{path} has changed since its service started, so the restart activates that change too")
@@ -274,23 +291,24 @@ def _describe_foreign_changes(facts: NodeFacts, restarts: Collection[str]) -> li
     ]
 
 
-def _describe_bad_value(
-    changes: NodeChanges, question: OptionQuestion, facts: OptionFacts, masker: Masker
-) -> str | None:
-    option = ServiceOption(*question.name)
+def _describe_bad_value(changes: NodeChanges, query: OptionQuery, facts: OptionFacts, masker: Masker) -> str | None:
+    option = ServiceOption(*query.name)
     if facts.description.is_rejected:
-        return describe_rejection(changes.wanted_options[option].key, question, facts, masker)
-    if any(map(_UNWRITABLE.search, question.texts)):
-        return f"the value of {option} has a tab or a line break, which Puppet cannot write"
+        return describe_rejection(changes.desired_options[option].key, query, facts, masker)
+    if any(map(_UNWRITABLE.search, query.texts)):
+        return f"the value of {option} contains a tab or a line break, which Puppet cannot write"
     return None
 
 
-def _may_be_way_back(changes: NodeChanges, question: OptionQuestion, facts: OptionFacts) -> bool:
-    """Return whether a node needs a repair, or has had a rejected value all along. A service may never use the option.
+def _may_be_revert(changes: NodeChanges, query: OptionQuery, facts: OptionFacts) -> bool:
+    """Return whether an invalid option value should only cause a warning, because it may be part of a revert.
 
-    Once the key is synced, the line proves nothing: Fuel may have written it without restarting the service. That does
-    not apply to the value that was last deployed, which is synced again as soon as its successor has failed.
+    This applies if the node needs a repair. It also applies if the service has been running with the value already,
+    which is possible if the service never uses the option.
+
+    A matching value in the file is accepted as evidence only if the key is still pending, or if this is the last
+    deployed value. For any other synced key, Fuel may have written the value without restarting the service.
     """
-    is_line_proof = any(key.is_pending or key.was_deployed for key in changes.keys if question.name in key.options)
-    has_value = is_same_option(facts.texts, question.texts)
+    is_line_proof = any(key.is_pending or key.was_deployed for key in changes.keys if query.name in key.options)
+    has_value = is_same_option(facts.texts, query.texts)
     return bool(changes.condition.down) or (is_line_proof and has_value)

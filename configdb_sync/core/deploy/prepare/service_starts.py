@@ -1,4 +1,4 @@
-"""Announce the stopped daemons that Fuel's tasks will start, such as one that is down for maintenance (U37)."""
+"""Warn about stopped daemons that Fuel tasks will start, such as a daemon stopped for maintenance (U37)."""
 
 from __future__ import annotations
 
@@ -38,16 +38,18 @@ STARTED_DAEMONS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "cinder": {"cinder_config": ("cinder-volume",)},
     "cinder-block-device": {"cinder_config": ("cinder-volume",)},
 }
-"""By role and resource type, the OpenStack daemons that Fuel has the init system run on every node with that file.
+"""The OpenStack daemons that Fuel starts through the init system, by role and resource type.
 
-Pacemaker's resources are left out, and so are daemons that depend on a setting, such as ``cinder-backup``.
+A daemon is started on every node that has the role and the corresponding configuration file. Pacemaker resources are
+omitted, as are daemons that depend on a setting, such as ``cinder-backup``.
 """
 
 
 def announce_starts(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], services: NodeServices | None) -> RolloutPlan:
-    """Return a plan that names the stopped daemons which its tasks will start. ``nodes`` is by node ID.
+    """Return a copy of the plan that warns about the stopped daemons that Fuel tasks will start.
 
-    It makes at most one request. Nothing is said about a node that cannot be asked, because its batch will fail anyway.
+    ``nodes`` is keyed by node ID. At most one request is sent. Unreachable nodes are ignored, because their batches
+    will fail anyway.
     """
     task_ids = [node_id for batch in plan.batches if not batch.is_direct for node_id in batch.node_ids]
     started = {node_id: daemons for node_id in task_ids if (daemons := set(_iter_started(nodes[node_id])))}
@@ -59,12 +61,12 @@ def announce_starts(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], service
         for node_id, daemons in started.items():
             sample = samples[node_id]
             if isinstance(sample, HealthSample) and (stopped := _list_stopped(daemons, sample)):
-                lines.append((node_id, f"Fuel's tasks will start what is stopped now: {', '.join(stopped)}"))
+                lines.append((node_id, f"Fuel's tasks will start these stopped services: {', '.join(stopped)}"))
     return replace(plan, interruptions=(*plan.interruptions, *group_by_line(lines)))
 
 
 def _iter_started(changes: NodeChanges) -> Iterator[str]:
-    """Yield the daemons that Fuel starts on a node, except those that the plan already names as left down."""
+    """Yield the daemons that Fuel starts on a node, excluding daemons that the plan already reports as down."""
     announced = set(map(get_program, changes.condition.down))
     for role in filter(changes.node.has_role, STARTED_DAEMONS):
         for resource_type, daemons in STARTED_DAEMONS[role].items():
@@ -76,7 +78,7 @@ def _list_stopped(daemons: set[str], sample: HealthSample) -> list[str]:
     if "services" in sample.unchecked:
         return []
     running = set(map(get_program, sample.healthy))
-    # In some releases Apache runs an API, as the application `cinder_wsgi` or `aodh`, and its job stays stopped.
+    # In some releases, an API runs in Apache (as `cinder_wsgi` or `aodh`), and its init service remains stopped.
     applications = (item for item in (*sample.healthy, *sample.unhealthy) if item.startswith("apache:"))
     running.update(f"{get_program(item).removesuffix('_wsgi')}-api" for item in applications)
     return sorted(daemons - running)

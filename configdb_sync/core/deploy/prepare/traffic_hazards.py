@@ -1,4 +1,7 @@
-"""The changes that cost traffic however carefully they are rolled out, so that a plan announces them (U37). No I/O."""
+"""Changes that disrupt traffic even in a careful rollout, and that the plan must therefore warn about (U37).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -10,13 +13,17 @@ from configdb_sync.basics.hiera.option_files import OPTION_TYPE_GLOBS
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS
 
 ROUTING_AGENTS = frozenset({"neutron-l3-agent", "neutron-dhcp-agent"})
-"""Stopping one of these under Pacemaker deletes its network namespaces, so a rollout needs consent for that."""
+"""Neutron agents whose network namespaces are deleted when Pacemaker stops them. A restart requires consent."""
 
 
 class Hazard(NamedTuple):
-    """What happens if a key that matches one of the globs in ``keys`` changes on a node with one of the ``roles``.
+    """A known risk of changing certain keys on nodes with certain roles.
 
-    If it names ``programs``, a direct batch that is known to restart none of them is harmless.
+    Attributes:
+        keys: Globs that match the risky keys and options.
+        consequence: The end of the warning "deploying KEY on NODE ...".
+        programs: The daemons whose restart causes the risk, if known. The warning is omitted for a batch that runs no
+            Fuel tasks and does not restart these daemons.
     """
 
     roles: tuple[str, ...]
@@ -27,7 +34,7 @@ class Hazard(NamedTuple):
 
     @property
     def globs(self) -> tuple[str, ...]:
-        """``keys``, and the inputs from which Fuel's task ``globals`` derives one of them."""
+        """The globs in ``keys``, plus the input keys from which Fuel's ``globals`` task derives a matching key."""
         inputs = (
             name
             for name, patterns in DERIVED_KEYS.items()
@@ -37,14 +44,14 @@ class Hazard(NamedTuple):
 
 
 NETWORK_ROLES = ("controller", "neutron")
-LOST_TRAFFIC = "That deletes the routers' namespaces, so instances lose traffic until they are rebuilt"
+LOST_TRAFFIC = "A restart deletes the router namespaces, so instances lose traffic until they are rebuilt"
 
 HAZARDS = (
     Hazard(
         NETWORK_ROLES,
         ("neutron.conf:*", "l3_agent.ini:*", "dhcp_agent.ini:*"),
-        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. Fuel's tasks do that unasked, and the rollout itself only if"
-        " you give --allow-agent-restart",
+        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. Fuel's tasks restart the agents without asking, but the"
+        " rollout itself restarts them only with --allow-agent-restart",
         programs=ROUTING_AGENTS,
     ),
     # The tasks that write neutron.conf and the agents' own files read these keys.
@@ -71,7 +78,8 @@ HAZARDS = (
         ("mysql.wsrep_password",),
         "changes MySQL's resource in Pacemaker, which may restart the whole database at once",
     ),
-    # An option of a known file has a name like nova.conf:DEFAULT/debug, and any other one like aodh_config[a/b].
+    # Options in known files are named like nova.conf:DEFAULT/debug. This pattern matches the other options, which are
+    # named like aodh_config[a/b].
     Hazard(
         ("controller",),
         tuple(f"{glob}[[]*" for glob in OPTION_TYPE_GLOBS),
@@ -79,7 +87,8 @@ HAZARDS = (
         " restart the service there, before you deploy the others",
         is_interruption=False,
     ),
-    # These should agree, but a wrong value takes the service down. So it is the operator who chooses the risk.
+    # These values should match on all controllers, but a wrong value takes the service down. The operator therefore
+    # decides whether to deploy the controllers together or one at a time.
     Hazard(
         ("controller", "keystone", "standalone-keystone", "neutron"),
         (
@@ -87,12 +96,12 @@ HAZARDS = (
             *("*:DEFAULT/control_exchange", "*:DEFAULT/*_topic", "*/amqp_durable_queues", "*/rabbit_virtual_host"),
             *("ml2_conf.ini:ml2/*_drivers", "quantum_settings.L2", "*/memcache_security_strategy"),
         ),
-        "may fail requests while the controllers differ. For a value that you have tested, --together controller"
-        " shortens that time",
+        "may cause requests to fail while the controllers have different values. If you have tested the value, use"
+        " --together controller to shorten this period",
     ),
 )
 
 
 def match_keys(names: Iterable[str], globs: Collection[str]) -> list[str]:
-    """Return the names that match a glob or lie below a match, as ``rabbit.user`` lies below ``rabbit``."""
+    """Return the names that match a glob or are nested in a match. For example, ``rabbit`` covers ``rabbit.user``."""
     return [name for name in names if any(fnmatchcase(name, glob) or fnmatchcase(name, f"{glob}.*") for glob in globs)]

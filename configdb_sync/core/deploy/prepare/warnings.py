@@ -1,4 +1,4 @@
-"""What the operator must know before confirming a plan (U34, U37). This module does no I/O."""
+"""Build the warnings that the operator sees before confirming a plan (U34, U37). This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -24,12 +24,15 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
         warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
         warnings += _warn_about_stopped_readers(plan, nodes)
     elif plan.batches:
-        warnings.append(f"a noop run misses the changes of the values that Fuel's task {GLOBALS_TASK} computes")
+        warnings.append(f"a noop run does not show changes to the values that Fuel's {GLOBALS_TASK} task computes")
     return warnings
 
 
 def list_interruptions(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
-    """Return what the cloud's users may notice of a plan even if all goes well, given all nodes of the environment."""
+    """Return warnings about effects that cloud users may notice even if the rollout succeeds.
+
+    ``nodes`` must contain all nodes of the environment.
+    """
     if plan.is_noop:
         return []
     return [
@@ -41,7 +44,10 @@ def list_interruptions(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[
 
 
 def _warn_about_deferred_restarts(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> Iterator[str]:
-    """Announce Fuel's restart of Neutron's agents after a direct write, before that write and before the tasks."""
+    """Warn that Fuel restarts the Neutron agents in its first deployment after a rollout writes ``neutron.conf``.
+
+    The warning appears both in the plan that writes the file and in the later plan that runs Fuel tasks.
+    """
     network_nodes = {changes.node.id: changes for changes in nodes if any(map(changes.node.has_role, NETWORK_ROLES))}
     written_ids, restarted_ids = [], []
     for batch in plan.batches:
@@ -53,7 +59,7 @@ def _warn_about_deferred_restarts(plan: RolloutPlan, nodes: Sequence[NodeChanges
     if written_ids:
         yield (
             f"after this change of neutron.conf, Fuel's next deployment of {format_node_ids(written_ids)} restarts the"
-            f" L3 and DHCP agents, whatever it is for. {LOST_TRAFFIC}"
+            f" L3 and DHCP agents, even if that deployment is unrelated. {LOST_TRAFFIC}"
         )
     if restarted_ids:
         yield (
@@ -68,7 +74,9 @@ def _warn_about_stopped_readers(plan: RolloutPlan, nodes: Sequence[NodeChanges])
     for changes in nodes:
         if changes.node.id in direct_ids and changes.unused_options:
             names = format_names(sorted(map(str, changes.unused_options)))
-            message = f"no service that uses {names} is running; it is written, and none is started"
+            message = (
+                f"no service that uses {names} is running; the value will be written, but no service will be started"
+            )
             lines.append((changes.node.id, message))
     return group_by_line(lines)
 
@@ -81,12 +89,12 @@ def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:
 def _warn_about_clusters(
     nodes: Sequence[NodeChanges], batches: Sequence[Batch], members: Mapping[str, frozenset[str]]
 ) -> Iterator[str]:
-    """Yield a warning for each batch for which no other node can stand in, and for the peers that are offline."""
+    """Warn about batches that leave too few cluster members in service, and about offline cluster members."""
     offline_ids = {changes.node.id for changes in nodes if not changes.condition.is_online}
     online_counts = Counter(role for node_id in members.keys() - offline_ids for role in members[node_id])
     for batch in batches:
         batch_counts = Counter(role for node_id in batch.keys for role in members.get(node_id, ()))
-        # Half of the members are enough, because Fuel requires no quorum of a cluster of two.
+        # It is enough if half of the members remain, because Fuel does not require a quorum in a two-node cluster.
         if roles := sorted(role for role, count in batch_counts.items() if online_counts[role] - count < count):
             yield (
                 f"expect an interruption during the deployment of {format_node_ids(batch.node_ids)}: too few other"
@@ -95,8 +103,9 @@ def _warn_about_clusters(
     peer_ids = list_peers({node_id for batch in batches for node_id in batch.keys}, members)
     if offline_peer_ids := [peer_id for peer_id in peer_ids if peer_id in offline_ids]:
         yield (
-            f"a member of the same cluster is offline ({format_node_ids(offline_peer_ids)}), so deploying another may"
-            " stop the cluster or make its data unavailable. Unless this repairs a node, it needs --allow-degraded"
+            f"a member of the same cluster is offline ({format_node_ids(offline_peer_ids)}), so deploying another"
+            " member may stop the cluster or make its data unavailable. The rollout requires --allow-degraded unless"
+            " it repairs a node"
         )
 
 
@@ -118,13 +127,13 @@ def _warn_about_hazards(plan: RolloutPlan, nodes: Sequence[NodeChanges], *, is_i
 
 
 def _list_spared_nodes(plan: RolloutPlan, programs: frozenset[str]) -> set[str]:
-    """Return the nodes that run no task, and on which the rollout is known to restart none of the programs."""
+    """Return the nodes that skip Fuel tasks and are known not to restart any of ``programs``."""
     direct_ids = {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
     return {node_id for node_id in direct_ids & plan.restarts.keys() if programs.isdisjoint(plan.restarts[node_id])}
 
 
 def _list_harmless_options(plan: RolloutPlan, programs: frozenset[str]) -> dict[str, set[str]]:
-    """Return the names of the options that none of the programs uses, by ID of the nodes that run no task."""
+    """Return the changed options that do not affect ``programs``, for each node that skips Fuel tasks."""
     return {
         node_id: {str(option) for option in options if programs <= list_unaffected_programs(*option)}
         for batch in plan.batches
@@ -134,7 +143,7 @@ def _list_harmless_options(plan: RolloutPlan, programs: frozenset[str]) -> dict[
 
 
 def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Batch]) -> Iterator[str]:
-    """Yield a warning for each secret that the nodes that share it do not all get at the same time."""
+    """Warn about each shared secret that will not change on all of its nodes at the same time."""
     batch_numbers = {node_id: number for number, batch in enumerate(batches) for node_id in batch.keys}
     deployed: dict[KeyPath, dict[str, SecretDigests]] = defaultdict(dict)
     unfinished: set[tuple[str, KeyPath]] = set()
@@ -154,24 +163,24 @@ def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Ba
         ]
         if lagging_ids:
             yield (
-                f"this splits the shared secret {format_key(path)}: it keeps another value on"
-                f" {format_node_ids(lagging_ids)}, so services may fail to log in to each other"
+                f"the shared secret {format_key(path)} will keep a different value on {format_node_ids(lagging_ids)},"
+                " so services may fail to authenticate with each other"
             )
         elif len({batch_numbers[node_id] for node_id in digests_by_node}) > 1:
             yield (
                 f"the shared secret {format_key(path)} differs between the nodes until the last batch has run, so"
-                " services may fail to log in to each other meanwhile"
+                " services may fail to authenticate with each other until then"
             )
 
 
 def _is_split(secret: SecretDigests, deployed_secrets: Collection[SecretDigests], *, is_unfinished: bool) -> bool:
-    """Return whether a node shares a secret with a node that is deployed, and ends up with another value."""
+    """Return whether a node's copy of a shared secret will differ from the value on the deployed nodes."""
     for deployed in deployed_secrets:
         has_same_override = secret.effective == deployed.effective
-        # It is meant to get the same value, but this rollout does not deploy it.
+        # The node has the same override, but is not part of this rollout.
         if has_same_override and is_unfinished:
             return True
-        # Fuel gave both nodes the same value, and the override leaves this one out.
+        # Both nodes have the same base value, but the override does not apply to this node.
         if not has_same_override and secret.own and secret.own == deployed.own:
             return True
     return False

@@ -1,1 +1,1 @@
-"""The text that the operator reads: the plan, the progress, the report and the way back."""
+"""Format the rollout output: the plan, progress updates, the report and revert instructions."""

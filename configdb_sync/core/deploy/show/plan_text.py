@@ -1,4 +1,4 @@
-"""The text form of a rollout's plan (U34, U40): the values, the batches, the interruptions and then the notes."""
+"""Format a rollout plan as text: changed values, batches, expected interruptions and notes (U34, U40, U42)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values
 from configdb_sync.basics.common.wording import format_count, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_key
-from configdb_sync.core.deploy.plan import Batch, ChangedKey, HandEdit, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, ManualEdit, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.overrides.literal_keys import is_path_like
 from configdb_sync.core.overrides.rules import FailedValue
@@ -22,17 +22,17 @@ from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 _WIDTH = 80
 _MIN_VALUE_LENGTH = 60
 _SHARED_VALUE_LENGTH = 2000
-"""The characters that a plan's changes share. A few are shown whole, such as a list of filters with two changes."""
+"""The character budget for values, divided among all changes. A plan with few changes can show long values in full."""
 _MAX_LISTED_BATCHES = 8
 _MAX_LISTED_KEYS = 50
 _MAX_LISTED_LEAVES = 10
 _MAX_LISTED_NODES = 10
 _MAX_LISTED_VARIANTS = 5
 _SUBJECT = re.compile(r"(?:rule on|raw override of|does not list|in the value of|shared secret) (\S+?)[,:]? ")
-"""Finds the key in a caveat that is repeated for each key."""
+"""Extracts the key name from warnings that are generated once per key, so that they can be merged."""
 
 _Variants = list[tuple[PlannedValue, list[str]]]
-"""The distinct changes of one leaf, each with the IDs of its nodes."""
+"""The distinct value changes of one key, each with the IDs of the affected nodes."""
 
 
 def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
@@ -49,7 +49,7 @@ def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
 def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     yield _summarize(plan)
     yield from _render_section("Changes:", _describe_changes(plan))
-    yield from _render_section("Hand edits on the nodes:", _describe_edits(plan))
+    yield from _render_section("Manual edits on the nodes:", _describe_edits(plan))
     yield from _render_section("Batches:", _describe_batches(plan))
     yield from _render_section("Expect interruptions:", (f"! {line}" for line in _merge_keys(plan.interruptions)))
     yield from _render_section("Notes:", _describe_notes(plan))
@@ -57,7 +57,7 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     if plan.is_retry:
         outcomes += (f"Retry: {failure.label}, which failed {failure.circumstances}" for failure in plan.failures)
     else:
-        outcomes += render_stopped_values(plan.failures)
+        outcomes += render_blocked_values(plan.failures)
     outcomes += (f"Refused: {error}" for error in plan.errors)
     yield from ["", *outcomes] if outcomes and plan.batches else outcomes
 
@@ -77,7 +77,7 @@ def _summarize(plan: RolloutPlan) -> str:
 
 
 def _render_section(heading: str, lines: Iterable[str]) -> list[str]:
-    """Return the indented lines below their heading. If ``--quiet`` omits all of them, it omits the heading too."""
+    """Return a heading followed by indented lines. If ``--quiet`` hides all the lines, it hides the heading too."""
     body = [type(line)(f"  {line}") for line in lines]
     line_type = Note if all(isinstance(line, Note) for line in body) else str
     return [line_type(""), line_type(heading), *body] if body else []
@@ -104,17 +104,17 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
     if (count := len(leaves) - _MAX_LISTED_KEYS) > 0:
         yield f"... and {format_count(count, 'more key')}; --format json lists all"
     if idle_ids := [node_id for node_id, node_keys in plan.keys.items() if not node_keys]:
-        yield f"none on {format_node_ids(idle_ids)}; Fuel's tasks run there to start the services that are down"
+        yield f"no changes on {format_node_ids(idle_ids)}; Fuel's tasks run there to start the services that are down"
 
 
 def _describe_leaf(variants: _Variants, node_count: int, max_length: int) -> Iterator[str]:
-    """Yield a line such as ``~ debug: false -> true (node 2)``, or one for each variant below the key."""
+    """Yield a line such as ``~ debug: false -> true (node 2)``, or several lines if the nodes' values differ."""
     signs = {_get_sign(leaf) for leaf, _ in variants}
     key = variants[0][0].key
-    # Otherwise only its quotes would set such a key apart from a service option or a nested key.
+    # Label a literal key that looks like a service option or a nested key, because its quotes are easy to miss.
     name = f"literal Hiera key {format_key(key)}" if is_path_like(key[0]) else format_key(key)
     label = f"{signs.pop() if len(signs) == 1 else '~'} {name}:"
-    # The change that most nodes get must not be among those that are cut off.
+    # List the most common change first, so that it is never truncated.
     variants = sorted(variants, key=lambda variant: -len(variant[1]))
     lines = []
     for leaf, node_ids in variants[:_MAX_LISTED_VARIANTS]:
@@ -149,21 +149,24 @@ def _format_side(leaf: PlannedValue, shown: ShownValue, text: str) -> str:
         "default": f"{text} (default)",
         "absent": "(not in the file)" if leaf.option else "(not set)",
         "unknown": "(unknown)",
-        "fuel": "(Fuel's value, or else the default)",
+        "fuel": "(Fuel's value or the default)",
     }[shown.kind]
 
 
 def _explain_key(
     keys: Mapping[str, ChangedKey], task_ids: Collection[str], failures: Collection[FailedValue]
 ) -> Iterator[str]:
-    """Yield why a key changes back, and who reads it. ``keys`` is by node ID, and ``task_ids`` will run tasks."""
+    """Yield lines that explain why a key is being reverted and which tasks read it.
+
+    ``keys`` contains the changed key by node ID, and ``task_ids`` are the IDs of the nodes that will run Fuel tasks.
+    """
     node_ids_by_line = defaultdict(list)
     for node_id, key in keys.items():
         if key.is_removed and any(failure.key == key.path for failure in failures):
             node_ids_by_line["its override is blocked"].append(node_id)
         elif key.is_removed:
-            node_ids_by_line["its override has ended, or an edit was undone"].append(node_id)
-        # All options have the same readers, which are those of `configuration`.
+            node_ids_by_line["its override was removed or expired, or an edit was undone"].append(node_id)
+        # Omit the task list for service options, because it is always the list for the `configuration` key.
         if key.readers is not None and node_id in task_ids and not format_option_key(key.key):
             line = f"may be read by {format_names(key.readers)}" if key.readers else "no task seems to read it"
             node_ids_by_line[line].append(node_id)
@@ -172,8 +175,8 @@ def _explain_key(
 
 
 def _describe_edits(plan: RolloutPlan) -> Iterator[str]:
-    """Yield each edit once with its nodes, and then what becomes of the edits (U42)."""
-    files: dict[str, dict[HandEdit, list[str]]] = defaultdict(lambda: defaultdict(list))
+    """Yield each manual edit once with its nodes, followed by instructions for undoing the edits."""
+    files: dict[str, dict[ManualEdit, list[str]]] = defaultdict(lambda: defaultdict(list))
     for node_id, edits in plan.edits.items():
         for edit in edits:
             files[edit.file][edit].append(node_id)
@@ -206,7 +209,7 @@ def _describe_batches(plan: RolloutPlan) -> Iterator[str]:
 
 
 def _describe_step(step: str, plan: RolloutPlan, batches: Sequence[Batch]) -> list[str]:
-    """Return a step with its restarts, which get lines of their own if they differ between its nodes."""
+    """Return the lines for a plan step and its restarts. Restarts that differ between nodes are listed separately."""
     if plan.is_noop:
         return [step]
     restarts = [
@@ -239,7 +242,7 @@ def _describe_notes(plan: RolloutPlan) -> Iterator[str]:
         yield Note("- without Nailgun, this plan may list changes that are already deployed")
     if plan.batches and not plan.is_noop:
         if not plan.runs_tasks:
-            rollback = ", and the failed node gets its old options back"
+            rollback = ", and the failed node is rolled back"
         elif any(batch.is_direct for batch in plan.batches):
             rollback = "; written options are rolled back, but a redeployment is not"
         else:
@@ -248,22 +251,22 @@ def _describe_notes(plan: RolloutPlan) -> Iterator[str]:
 
 
 def _merge_keys(caveats: Iterable[str]) -> Iterator[str]:
-    """Yield the caveats, with one for all that differ only in their key."""
+    """Yield the warnings, merging warnings that differ only in the key name."""
     names_by_frame = defaultdict(list)
     for caveat in dict.fromkeys(caveats):
         start, end = match.span(1) if (match := _SUBJECT.search(caveat)) else (0, 0)
         names_by_frame[caveat[:start], caveat[end:]].append(caveat[start:end])
     for (head, tail), (first_name, *other_names) in names_by_frame.items():
-        yield f"{head}{first_name}{tail}{f'; the same for {format_names(other_names)}' if other_names else ''}"
+        yield f"{head}{first_name}{tail}{f'; the same applies to {format_names(other_names)}' if other_names else ''}"
 
 
 def render_omissions(plan: RolloutPlan) -> Iterator[str]:
-    """Yield the lines about the nodes that are due, but in no batch."""
-    yield from (f"Left out: {line}" for line in group_by_line(plan.left_out.items()))
+    """Yield lines about the nodes that need a deployment but are not part of any batch."""
+    yield from (f"Skipped: {line}" for line in group_by_line(plan.left_out.items()))
     if plan.postponed_ids:
         yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
 
 
-def render_stopped_values(failures: Iterable[FailedValue]) -> Iterator[str]:
-    """Yield a line for each failed value that is kept from some nodes (U39)."""
+def render_blocked_values(failures: Iterable[FailedValue]) -> Iterator[str]:
+    """Yield a line for each value that is blocked because it failed (U39)."""
     return (f"Blocked: {describe_failure(failure, failure.label)}" for failure in failures)

@@ -1,4 +1,4 @@
-"""The text form of a rollout's progress and report (U34). ``plan_text`` has that of its plan."""
+"""Format rollout progress and the final report as text (U34). See ``plan_text`` for the plan."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from configdb_sync.basics.common.wording import format_count, format_node_ids, f
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RolloutReport, TaskResult, TransactionResult
-from configdb_sync.core.deploy.show.plan_text import render_omissions, render_rollout_plan, render_stopped_values
+from configdb_sync.core.deploy.show.plan_text import render_blocked_values, render_omissions, render_rollout_plan
 from configdb_sync.core.overrides.service_options import is_file_option
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus
@@ -22,7 +22,7 @@ def format_progress(transaction: TransactionResult) -> str:
 
 
 def format_still_open(line: str) -> str:
-    """Return one of ``RolloutReport.still_open`` with its label."""
+    """Prefix an entry of ``RolloutReport.still_open`` with its label."""
     return f"Still open: {line}"
 
 
@@ -41,9 +41,9 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     yield from (Note(f"Note: {note}") for note in dict.fromkeys(report.notes))
     yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
     if report.rolled_back_ids:
-        yield f"Rolled back to the old lines, and healthy again: {format_node_ids(report.rolled_back_ids)}"
+        yield f"Rolled back and healthy again: {format_node_ids(report.rolled_back_ids)}"
     yield from map(format_still_open, report.still_open)
-    yield from render_stopped_values(report.stopped_values)
+    yield from render_blocked_values(report.stopped_values)
     if report.unfinished_keys:
         yield f"Blocked until a rollout succeeds: {format_names(map(format_key, report.unfinished_keys))}"
     if report.way_back:
@@ -60,7 +60,7 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
     if report.deployed_ids:
         yield f"Has the change: {format_node_ids(report.deployed_ids)}"
     names = ((node_id, format_names(map(format_key, keys))) for node_id, keys in report.undeployed.items() if keys)
-    yield from (f"May have a part of the change: {line}" for line in group_by_line(names))
+    yield from (f"May be partially deployed: {line}" for line in group_by_line(names))
     removals = (
         (node_id, str(option))
         for batch in report.plan.batches
@@ -69,7 +69,7 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
         for key in keys
         for option in sorted(filter(is_file_option, key.dropped_options))
     )
-    yield from (f"May lack Fuel's value until it is deployed: {line}" for line in group_by_line(removals))
+    yield from (f"Fuel's value may be missing until the node is deployed: {line}" for line in group_by_line(removals))
     if report.unstarted_ids:
         yield f"Not started: {format_node_ids(report.unstarted_ids)}"
 
@@ -79,7 +79,7 @@ def _render_transaction(transaction: TransactionResult, plan: RolloutPlan) -> It
     node_ids = sorted({task.node for task in tasks}, key=natural_sort_key)
     remarks = ["noop"] if transaction.is_noop else []
     if transaction.is_resumed:
-        remarks.append("from an earlier call")
+        remarks.append("from an earlier rollout")
     suffix = f" ({', '.join(remarks)})" if remarks else ""
     ready_count = format_count(sum(task.status is TaskStatus.READY for task in tasks), "task")
     yield f"Transaction {transaction.id}{suffix}: {ready_count} ran on {format_node_ids(node_ids)}"
@@ -88,7 +88,10 @@ def _render_transaction(transaction: TransactionResult, plan: RolloutPlan) -> It
 
 
 def _render_noop_results(tasks: Iterable[TaskResult], plan: RolloutPlan) -> Iterator[str]:
-    """Yield the overrides' changes first. Fuel's manifests report many others in every run, such as each ``Exec``."""
+    """Yield the changes that a noop run predicts, starting with the changes related to the overrides.
+
+    Fuel's manifests report many unrelated changes in every run, such as all ``Exec`` resources.
+    """
     keys_by_node = plan.keys
     named_lines, reader_lines, other_lines = [], [], []
     for task in tasks:
@@ -108,7 +111,10 @@ def _render_noop_results(tasks: Iterable[TaskResult], plan: RolloutPlan) -> Iter
 
 
 def _is_named_after(resource: str, key: ChangedKey) -> bool:
-    """Return whether a resource is one of a key's options, or an option with its name, like ``DEFAULT/debug``."""
+    """Return whether a Puppet resource is an option that the key sets, or has the same name as the key.
+
+    For example, the ``DEFAULT/debug`` option matches the ``debug`` key.
+    """
     if options := key.options | key.dropped_options:
         return any(resource == f"{option.resource_type.capitalize()}[{option.title}]" for option in options)
     return resource.endswith(f"/{key.key[-1]}]")
@@ -129,7 +135,7 @@ def _summarize(report: RolloutReport) -> str:
 def _summarize_finished_batches(report: RolloutReport) -> str:
     if report.exit_code is not ExitCode.OK:
         outcome = f"Deployed {format_node_ids(report.deployed_ids)}" if report.deployed_ids else "Nothing was deployed"
-        return f"{outcome}. The blocked values were left out."
+        return f"{outcome}. The blocked values were skipped."
     if not report.deployed_ids:
         return "No task had to run."
     outcome = f"Deployed {format_node_ids(report.deployed_ids)}"

@@ -1,16 +1,16 @@
-"""Name the commands that take back a rollout that has stopped halfway (U37). This module does no I/O.
+"""Build the instructions for reverting a rollout that stopped partway (U37). This module performs no I/O.
 
-``history undo last`` would not do: the last change may concern another key, or be the undo of the bad value itself. So
-the advice starts from the last change of each key that the rollout has begun to deploy:
+Suggesting ``history undo last`` would be unsafe: the last change may affect another key, or may itself be the undo of
+the bad value. The advice is therefore based on the last change to each key that the rollout started to deploy:
 
-==========================  ===========================================================================
-that change                 advice
-==========================  ===========================================================================
-set a value                 Undo it.
-removed a rule              Undo it, unless the removal was itself the way back. Only the operator knows.
-is an undo                  None, so that following the advice twice cannot bring a bad value back.
-has expired, or is unknown  None. The operator is pointed to the history.
-==========================  ===========================================================================
+======================  ================================================================================
+last change to the key  advice
+======================  ================================================================================
+set a value             Undo the change.
+removed a rule          Undo the change, unless it was itself a revert. The operator must decide.
+was an undo             No undo, so that following the advice twice cannot restore a bad value.
+expired or is unknown   No undo. The operator is referred to the history.
+======================  ================================================================================
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from configdb_sync.core.overrides.rules import Change
 
 
 def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]], now: datetime) -> list[Change]:
-    """Return the changes whose undo would revert these keys on these nodes. The newest is first."""
+    """Return the history entries to undo in order to revert the given ``(node, key)`` pairs, newest first."""
     causes = {}
     history = [change.without_takeovers() for change in history]
     for node, key in keys:
@@ -49,33 +49,36 @@ def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
     )
 
 
-def describe_way_back(
+def format_revert_instructions(
     causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool, has_failed: bool = False
 ) -> str:
-    """Return the advice, given the result of ``find_causes`` and the arguments that ``deploy`` will need.
+    """Return instructions for reverting a rollout.
 
-    ``is_rolled_back`` means that the nodes that failed are well again, so that only the override is left.
-    ``has_failed`` means that a task or a check has failed, and the rollout was not merely interrupted.
+    Args:
+        causes: The result of ``find_causes``.
+        deploy_arguments: The arguments that ``deploy`` needs for the revert.
+        is_rolled_back: Whether the failed nodes were rolled back and are healthy, so that only the override remains.
+        has_failed: Whether a task or check failed, as opposed to the rollout being interrupted.
     """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
     settings = [change for change in causes if change.added or change.blocks]
     removals = [change for change in causes if change not in settings]
     if settings and is_rolled_back:
-        advice = "Correct it" if has_failed else "It has failed no check. If it is wrong all the same, correct it"
+        advice = "Correct it" if has_failed else "It did not fail any check. If it is wrong anyway, correct it"
         sentences = [
             f"The override is still set. {advice}, or remove it now with {_format_undos(settings)}.",
             f"Then run {deploy}.",
         ]
     elif settings:
-        sentences = [f"To go back, run {_format_undos(settings)}, and then {deploy}."]
+        sentences = [f"To revert, run {_format_undos(settings)}, and then {deploy}."]
     else:
-        sentences = [f"To go back, restore the overrides with which the nodes were well, and run {deploy}."]
+        sentences = [f"To revert, restore the last working overrides, and run {deploy}."]
     if removals:
-        sentences.append(f"If it was removing an override that did the harm, first run {_format_undos(removals)}.")
+        sentences.append(f"If removing an override caused the failure, first run {_format_undos(removals)}.")
     if any(change.removed for change in settings):
-        sentences.append("An undo restores the previous value; if that never worked either, unset the override.")
+        sentences.append("An undo restores the previous value. If that value never worked either, unset the override.")
     if not causes:
-        sentences.append("`configdb-sync history list` shows whether you have already restored them.")
+        sentences.append("`configdb-sync history list` shows whether you have already restored the overrides.")
     return " ".join(sentences)
 
 

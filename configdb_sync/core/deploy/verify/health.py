@@ -1,11 +1,11 @@
-"""Compare the nodes' health before and after a batch, and with that of their peers (U34, U37, U43).
+"""Compare node health before and after a batch, and check the other members of each cluster (U34, U37, U43).
 
-Fuel calls a deployment successful if every task has ended well, even if a service is down. So the nodes are observed.
-``fuel.nodes.health`` describes each as a set of *items*, such as ``nova-api`` or ``haproxy:keystone-1``. This module
-has the one rule for all of them: what was healthy before must be healthy after.
+Fuel reports a deployment as successful if all tasks succeed, even if a service is down, so a rollout checks the nodes
+itself. ``fuel.nodes.health`` describes a node as a set of *health items*, such as ``nova-api`` or
+``haproxy:keystone-1``. Every item that was healthy before a batch must be healthy after it.
 
-*Healthy* always means the same, before a batch and after it, and on its nodes as on their peers: the item is stable, as
-``stability`` defines it. This module takes the samples, and waits no longer than that verdict needs.
+In all of these checks, an item is *healthy* only if it is stable as defined in ``stability``. This module samples the
+nodes repeatedly, and stops waiting as soon as the result is clear.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from fnmatch import fnmatchcase
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids, group_by_line
-from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
+from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_degraded_items, list_peers
 from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterruptedError
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeCondition
@@ -36,33 +36,34 @@ from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, HOSTING_AGENTS, get_
 from configdb_sync.fuel.nodes.services import NodeServices
 
 MAX_WAIT_SECONDS = 150.0
-"""The default limit of the wait after a batch. HAProxy takes Keystone back only after a minute of good replies."""
+"""The default timeout for the health check after a batch. HAProxy needs a minute to mark Keystone as up again."""
 
 _STARTUP_SECONDS = 90.0
-"""How long a daemon with good settings may take to reach RabbitMQ, or to get back into HAProxy."""
+"""How long a correctly configured daemon may take to connect to RabbitMQ or to be marked as up in HAProxy."""
 
 _MAX_WAIT_BEFORE_SECONDS = 2 * SETTLE_SECONDS
-"""How long an item is watched before a batch. A single restart must not make it unstable."""
+"""The maximum observation time before a batch. It is long enough for a service to stabilize after one restart."""
 
 PAUSE_SECONDS = 2.0
 """The time between the end of a sample and the next one."""
 
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
-"""These start and stop with logins and requests."""
+"""System services that start and stop on demand, for example when a user logs in. Health checks ignore them."""
 
-_WITHOUT_BUS = HealthSample(unchecked={"services": "that needs MCollective"})
+_WITHOUT_BUS = HealthSample(unchecked={"services": "MCollective is required"})
 
 
 @dataclass(frozen=True)
 class HealthWait:
-    """What a rollout is waiting for (U37). Each set has the health items of all the nodes.
+    """The progress of a health check (U37). Each set combines the health items of all nodes.
 
     Attributes:
-        node_ids: The nodes that have no verdict yet.
-        seconds, limit: How long the wait has lasted, and how long it may.
-        items: All that is awaited.
-        missing, restarted: Those of the ``items`` that are not up, and the daemons that have got a new process.
-        silent_ids: The nodes that have not replied to the last sample.
+        node_ids: The nodes that are still being checked.
+        seconds, limit: The elapsed time and the timeout, in seconds.
+        items: The health items, such as ``nova-api``, that the check is waiting for.
+        missing: The items that are not up.
+        restarted: The daemons that have restarted during the check.
+        silent_ids: The nodes that did not respond to the last request.
     """
 
     node_ids: tuple[str, ...]
@@ -76,15 +77,16 @@ class HealthWait:
 
 @dataclass
 class HealthMonitor:
-    """Checks the nodes of one rollout, and changes nothing on them. Its methods raise ``BusError``.
+    """Checks node health during one rollout, without modifying the nodes. Its methods may raise ``BusError``.
 
     Attributes:
-        nodes: None if the nodes are directories.
-        allowed_stops: The items or programs that may stop, as names or globs.
-        timeout: The limit of the wait after a batch, in seconds.
-        on_wait: Is called after each sample that leaves something to wait for.
-        checked, unchecked: What it has checked after a batch, and what it could not, as pairs of node ID and text.
-        unstable: By node ID, the items that were unstable before the node's batch, and have not recovered since.
+        nodes: Access to the services on the nodes, or None if the nodes are local directories.
+        allowed_stops: Names or globs of the health items and programs that are allowed to stop.
+        timeout: The maximum wait after a batch, in seconds.
+        on_wait: Called after each sample while the check is still waiting.
+        checked: The checks that passed after a batch, as ``(node ID, message)`` pairs.
+        unchecked: The checks that could not be performed, in the same format.
+        unstable: The items that were unstable before a node's batch and have not recovered, by node ID.
     """
 
     nodes: NodeServices | None
@@ -100,16 +102,18 @@ class HealthMonitor:
     _timed_out_ids: set[str] = field(default_factory=set, init=False)
 
     def begin_watching(self, node_ids: Collection[str]) -> None:
-        """Take a first sample of some nodes. What is still the same at their turn then needs no wait."""
+        """Take an initial health sample, so that services that remain unchanged need no wait before their batch."""
         self._record([node_id for node_id in node_ids if node_id not in self._histories])
 
     def take_baseline(
         self, node_ids: Collection[str], down: Mapping[str, frozenset[str]], programs: Collection[str] | None = None
     ) -> dict[str, frozenset[str]]:
-        """Return the items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
+        """Return the health items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
 
-        They are those that are healthy now, and those that an earlier rollout has left ``down``. ``programs`` are those
-        that the batch may restart, or None if it runs Fuel's tasks.
+        Args:
+            down: The items that an earlier rollout left down. They are required in addition to the currently healthy
+                items.
+            programs: The programs that the batch may restart, or None if it runs Fuel tasks.
         """
         baseline = {}
         for node_id, health in unwrap_results(self._observe(node_ids), "list the services").items():
@@ -127,10 +131,10 @@ class HealthMonitor:
     def take_peer_baseline(
         self, peer_ids: Collection[str], down: Mapping[str, frozenset[str]]
     ) -> dict[str, frozenset[str]]:
-        """Return the replicas that must stay healthy on the other controllers, by ID of those that respond.
+        """Return the replicated services that must remain healthy on the other controllers, by node ID.
 
-        One controller's tasks can harm the others, because they also change accounts and Pacemaker's resources. What
-        is known to be ``down`` on a peer is left out, even if it is running at the moment.
+        Deploying one controller can break the others, because its tasks also change accounts and Pacemaker resources.
+        Controllers that do not respond are omitted. Items in ``down`` are omitted even if they are currently running.
         """
         return {
             peer_id: items
@@ -140,9 +144,10 @@ class HealthMonitor:
         }
 
     def list_healthy(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
-        """Return the healthy items of some programs. Both are by node ID. Raises ``RolloutFailedError``.
+        """Return the currently healthy items of the given programs, by node ID. Raises ``RolloutFailedError``.
 
-        One sample is enough to show that a program has been started, unless it was being restarted all along.
+        A single sample is enough to show that a program was started. Programs that were already restarting repeatedly
+        before the batch are excluded.
         """
         started = {node_id: set(names) - self.list_unstable_programs(node_id) for node_id, names in programs.items()}
         return {
@@ -151,15 +156,18 @@ class HealthMonitor:
         }
 
     def list_unstable_programs(self, node_id: str) -> set[str]:
-        """Return the programs behind a node's ``unstable`` items."""
+        """Return the programs that were unstable on a node before its batch and have not recovered."""
         return set(map(get_program, self.unstable.get(node_id, ())))
 
     def list_unmanaged_programs(self, node_id: str) -> frozenset[str]:
-        """Return the programs that Pacemaker ran on a node but did not manage, when that was last sampled."""
+        """Return the programs that were running as unmanaged Pacemaker resources in the node's last sample."""
         return self._histories[node_id].latest.unmanaged if node_id in self._histories else frozenset()
 
     def review_unstable(self, node_ids: Collection[str]) -> None:
-        """Note which of the ``unstable`` items a batch has repaired on these nodes. It is not blamed for the others."""
+        """Recheck the services that were unstable before a batch, and note which have recovered.
+
+        Services that are still unstable are reported, but do not fail the batch.
+        """
         node_ids = [node_id for node_id in node_ids if self.unstable.get(node_id)]
         for node_id in node_ids:
             self._histories[node_id].known_unstable = frozenset()
@@ -169,7 +177,9 @@ class HealthMonitor:
             if repaired:
                 self.checked.append((node_id, f"stable again: {format_names(sorted(repaired))}"))
             if items := self.unstable[node_id]:
-                self.unchecked.append((node_id, f"already unstable, and still not well: {format_names(sorted(items))}"))
+                self.unchecked.append(
+                    (node_id, f"unstable both before and after the batch: {format_names(sorted(items))}")
+                )
 
     def find_stopped(
         self,
@@ -177,20 +187,25 @@ class HealthMonitor:
         batch_ids: Collection[str],
         check_interruption: Callable[[], None] | None = None,
     ) -> dict[str, frozenset[str] | NodeError]:
-        """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown.
+        """Wait for the expected health items to become healthy, and return the failures.
 
-        A node's wait ends when all its items are stable, when one has clearly failed, or after the ``timeout``.
-        ``check_interruption`` is called throughout, and may raise ``RolloutInterruptedError``. That then tells which
-        items were not well.
+        The wait for a node ends when all its items are stable, when an item has clearly failed, or after ``timeout``. A
+        router or DHCP server is expected only on the node to which Neutron currently assigns it, so moving or deleting
+        it is not a failure (U43).
 
-        A router or DHCP server is expected only where Neutron wants it now: on another of these nodes if it has been
-        moved there, and nowhere if a user has deleted it (U43).
+        Args:
+            check_interruption: Called regularly during the wait. If it raises ``RolloutInterruptedError``, the items
+                found unhealthy so far are attached to the error.
+
+        Returns:
+            The unhealthy items by node ID, or a ``NodeError`` for a node that could not be checked.
         """
         if self.nodes is None or not expected:
-            return dict.fromkeys(expected, NodeError("that needs MCollective"))
+            return dict.fromkeys(expected, NodeError("MCollective is required"))
         required = {node_id: self.drop_ignored(items) for node_id, items in expected.items()}
         samples_before = {node_id: self.get_sample(node_id) for node_id in required}
-        # Only what is seen after the batch counts, because a mark need not change when its daemon is restarted.
+        # Discard the samples from before the batch, because an item's mark does not always change when its daemon
+        # restarts.
         histories = {node_id: self._histories[node_id].start_over() for node_id in required}
         self._histories.update(histories)
 
@@ -209,7 +224,7 @@ class HealthMonitor:
             self._timed_out_ids = self._watch(required, list_awaited, self.timeout, check_interruption)
             departed = {item for node_id, items in required.items() for item in items - list_required(node_id)}
             if departed and not any(map(find_problem, required)):
-                # The peers may have passed before Neutron moved anything to them, so they are sampled again.
+                # Other nodes may have passed before Neutron moved routers or networks to them, so sample them again.
                 for node_id in required:
                     kinds = self.get_sample(node_id).listed_kinds | samples_before[node_id].listed_kinds
                     arrivals = {item for item in departed if get_item_kind(item) in kinds}
@@ -217,20 +232,20 @@ class HealthMonitor:
                 self._timed_out_ids = self._watch(required, list_awaited, self.timeout, check_interruption)
         except RolloutInterruptedError as error:
             self._record([node_id for node_id in required if list_awaited(node_id) is not None])
-            # Who raises the limit expects a slower start.
+            # An operator who increases the timeout expects slower startups, so extend the startup allowance too.
             is_starting = self.clock.monotonic() < self._wait_start + _STARTUP_SECONDS + self.timeout - MAX_WAIT_SECONDS
             error.unwell = {
                 node_id: items
                 for node_id, history in histories.items()
                 if not history.is_silent
-                and (items := history.list_unwell(list_required(node_id), is_starting=is_starting))
+                and (items := history.list_unhealthy(list_required(node_id), is_starting=is_starting))
             }
             raise
         stopped = {}
         for node_id, history in histories.items():
             if problem := find_problem(node_id):
                 stopped[node_id] = problem
-            elif node_id in batch_ids:  # A peer has passed only a part.
+            elif node_id in batch_ids:  # Nodes outside the batch are only partially checked.
                 self.checked.append((node_id, ", ".join(history.latest.checked)))
                 self.unchecked += [
                     (node_id, f"{agent} was not checked, because Neutron has assigned nothing to it")
@@ -250,23 +265,26 @@ class HealthMonitor:
                 node_ids_by_items[self.get_sample(node_id).describe(result)].append(node_id)
         remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
         for items, node_ids in node_ids_by_items.items():
-            advice = "If the stop is intended, name it in `allow_stop`, and add `retry`"
+            advice = "If the service is meant to stop, list it in `allow_stop` and add `retry`"
             if is_rollback:
                 advice = (
-                    "The cause is probably another change to its files since it last started, and not the override."
-                    " Correct that and start the service, then give `retry`"
+                    "The likely cause is not the override, but another change made to the service's files since its"
+                    " last start. Correct the files and start the service, then use `retry`"
                 )
             if self._timed_out_ids.intersection(node_ids):
-                advice += f". If it needs more than {self.timeout:.0f} seconds, give `health_timeout` and `retry`"
+                advice += (
+                    f". If startup takes more than {self.timeout:.0f} seconds, increase `health_timeout` and use"
+                    " `retry`"
+                )
             yield ServiceStoppedError(
                 f"down on {format_node_ids(node_ids)}, {remark}: {items}",
-                hint=f"see the service's log there. {advice}",
+                hint=f"see the service's log on the node. {advice}",
             )
 
     def recheck_outages(self, journal: RolloutJournal, is_online: Mapping[str, bool]) -> None:
-        """Take the items that are healthy again out of the journal. An empty one costs no request.
+        """Remove recovered services from the rollout journal. No request is sent if the journal lists no outages.
 
-        ``is_online`` has all nodes of the environment. The items of any other node are forgotten.
+        ``is_online`` must contain all nodes of the environment. Outages recorded for any other node are discarded.
         """
         entry = journal.load()
         down = {node_id: items for node_id, items in entry.stopped_services.items() if node_id in is_online}
@@ -279,9 +297,10 @@ class HealthMonitor:
         journal.replace_stopped(entry, {node_id: items for node_id, items in down.items() if items})
 
     def find_crashed(self, marks: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str] | NodeError]:
-        """Like ``find_stopped``, for daemons that were seen with these marks before Fuel's own deployment (U42).
+        """Return the daemons that have crashed since Fuel started a deployment outside a rollout (U42).
 
-        ``marks`` is by node ID and item. A daemon that still has its process needs no wait.
+        ``marks`` identifies each daemon's process before the deployment, by node ID and health item. A daemon whose
+        process is unchanged passes immediately. The result has the same format as for ``find_stopped``.
         """
         self._record(marks)
         errors: dict[str, frozenset[str] | NodeError] = {}
@@ -300,13 +319,13 @@ class HealthMonitor:
         return self._histories[node_id].latest
 
     def _watch_suspects(self, suspects: Mapping[str, frozenset[str]]) -> None:
-        """Watch items that may be crashing slowly, by node ID, until each is stable, is gone or has been restarted."""
+        """Observe daemons that may be in a slow crash loop, until each has stabilized, stopped or restarted."""
         for node_id, items in suspects.items():
             self._histories[node_id].suspects |= items
 
         def list_awaited(node_id: str) -> frozenset[str] | None:
             history = self._histories[node_id]
-            running = suspects[node_id].intersection(history.latest.healthy, history.unsettled)
+            running = suspects[node_id].intersection(history.latest.healthy, history.recently_changed)
             return _drop_programs(running, history.list_restarted(running)) or None
 
         self._watch(suspects, list_awaited, SUSPECT_SETTLE_SECONDS)
@@ -314,9 +333,10 @@ class HealthMonitor:
     def check_peers(
         self, batches: Sequence[Batch], members: Mapping[str, frozenset[str]], conditions: Mapping[str, NodeCondition]
     ) -> None:
-        """Raise ``DegradedClusterError`` if one of the batches would take a member out of a weak cluster.
+        """Raise ``DegradedClusterError`` if any batch would deploy a member of a degraded cluster.
 
-        ``members`` is as in ``RolloutPlan``, and ``conditions`` has the present state of all nodes.
+        ``members`` contains the clustered roles by node ID, and ``conditions`` contains the current status of all
+        nodes.
         """
         members = {node_id: roles for node_id, roles in members.items() if node_id in conditions}
         pairs = list(_pair_with_peers(batches, members, conditions))
@@ -327,22 +347,26 @@ class HealthMonitor:
             elif items := self.drop_ignored(_drop_programs(conditions[peer_id].down, conditions[node_id].down)):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         direct_ids = {node_id for batch in batches if batch.is_direct for node_id in batch.keys}
-        problems = problems or self._find_weak_peers(pairs, members, direct_ids)
+        problems = problems or self._find_degraded_peers(pairs, members, direct_ids)
         if problems:
             refused_ids = list(dict.fromkeys(node_id for node_id, peer_id in pairs if peer_id in problems))
             raise DegradedClusterError(
-                f"deploying {format_node_ids(refused_ids)} would weaken a cluster in which another member is"
+                f"deploying {format_node_ids(refused_ids)} is unsafe, because another cluster member is"
                 f" {'; '.join(group_by_line(problems.items()))}",
-                hint="repair that member first; if an override does that, deploy it there alone with `node`. To go on"
-                " at the risk of an outage, give `allow_degraded`",
+                hint="repair that member first. If you are repairing it with an override, use `node` to deploy"
+                " only that member. To continue at the risk of an outage, use `allow_degraded`",
             )
 
-    def _find_weak_peers(
+    def _find_degraded_peers(
         self, pairs: Sequence[tuple[str, str]], members: Mapping[str, frozenset[str]], direct_ids: Collection[str]
     ) -> dict[str, str]:
-        """Return what is wrong with each peer that cannot stand in for its node. The ``direct_ids`` run no tasks."""
+        """Return a problem description for each peer that could not take over from a node being deployed.
+
+        ``pairs`` contains ``(node ID, peer ID)`` pairs. ``direct_ids`` are the nodes that will not run Fuel tasks.
+        """
         samples = self._observe({node_id for pair in pairs for node_id in pair})
-        # A daemon that crashes on a peer may do the same on the node, only more slowly. Then the node may go on.
+        # A daemon that crashes on a peer may also be crashing on this node, only more slowly. In that case, deploying
+        # the node is allowed, so observe the daemon for longer.
         suspects: dict[str, frozenset[str]] = defaultdict(frozenset)
         for node_id, peer_id in pairs:
             own, peer = samples[node_id], samples[peer_id]
@@ -358,11 +382,11 @@ class HealthMonitor:
         for node_id, peer_id in pairs:
             own, peer = samples[node_id], samples[peer_id]
             if isinstance(own, NodeError):
-                continue  # That stops the node's own batch, when its baseline is taken.
+                continue  # This error will stop the node's batch later, when its baseline is taken.
             if isinstance(peer, NodeError):
                 problems[peer_id] = f"unreachable: {peer.message}"
                 continue
-            items = self.drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id]))
+            items = self.drop_ignored(find_degraded_items(own, members[node_id], peer, members[peer_id]))
             if node_id in direct_ids:
                 items -= {GALERA_ITEM}  # Only Fuel's tasks can restart the database.
             if items:
@@ -370,11 +394,11 @@ class HealthMonitor:
         return problems
 
     def _observe(self, node_ids: Collection[str]) -> Mapping[str, HealthSample | NodeError]:
-        """Return what is stable on the nodes. There is no wait for those that are as they were last observed."""
+        """Return a summary of the stable services on each node, waiting only for nodes whose state has changed."""
 
         def list_awaited(node_id: str) -> frozenset[str] | None:
             history = self._histories[node_id]
-            items = self.drop_ignored(history.unsettled - history.known_unstable)
+            items = self.drop_ignored(history.recently_changed - history.known_unstable)
             return items if items or history.error else None
 
         has_suspects = any(self._histories[node_id].suspects for node_id in node_ids)
@@ -382,7 +406,7 @@ class HealthMonitor:
         for node_id in self._watch(node_ids, list_awaited, limit):
             history = self._histories[node_id]
             if not history.error:
-                history.known_unstable |= history.unsettled
+                history.known_unstable |= history.recently_changed
         return {node_id: self._histories[node_id].summarize() for node_id in node_ids}
 
     def _watch(
@@ -392,15 +416,19 @@ class HealthMonitor:
         limit: float,
         check_interruption: Callable[[], None] | None = None,
     ) -> set[str]:
-        """Sample each node until ``list_awaited`` gives None for it. Return those left after ``limit`` seconds."""
+        """Sample each node until ``list_awaited`` returns None for it.
+
+        Returns the IDs of the nodes that timed out after ``limit`` seconds.
+        """
         began, ended = self._record(node_ids)
-        # The limit is counted like an item's time, so that slow samples cannot use it up before there is evidence.
+        # Start the timeout at the end of the first sample, so that slow samples cannot exhaust it before an item can
+        # stabilize.
         self._wait_start = ended
         fewest_hosted = None
         while True:
             awaited = {node_id: items for node_id in node_ids if (items := list_awaited(node_id)) is not None}
-            # An agent needs many minutes for hundreds of routers, and a rollback would make it start again. So the
-            # limit starts over as long as it makes progress.
+            # A Neutron agent needs many minutes to set up hundreds of routers, and a rollback would make it start over.
+            # Reset the timeout whenever the agent makes progress.
             hosted_count = sum(is_hosted(item) for items in awaited.values() for item in items)
             if hosted_count and (fewest_hosted is None or hosted_count < fewest_hosted):
                 self._wait_start, fewest_hosted = ended, hosted_count
@@ -415,7 +443,7 @@ class HealthMonitor:
         """Return when the next sample should begin, given the times of the last one."""
         next_begin = ended + PAUSE_SECONDS
         next_end = next_begin + (ended - began)
-        # A sample that is still running when a node is due would only delay its verdict.
+        # If a node will become stable before the next sample ends, sample at that moment instead to avoid a delay.
         due_times = (self._histories[node_id].predict_settling(items) for node_id, items in awaited.items())
         return max((due for due in due_times if due is not None and due < next_end), default=next_begin)
 
@@ -456,33 +484,43 @@ class HealthMonitor:
         return self.nodes.check_health(node_ids)
 
     def may_stop(self, item: str) -> bool:
-        """Return whether an item need not stay healthy. A program's name covers its resource and connection too."""
+        """Return whether a health item is allowed to stop.
+
+        Allowing a program to stop also covers its related items, such as its Pacemaker resource and RabbitMQ
+        connection.
+        """
         globs = (*_TRANSIENT_SERVICES, *self.allowed_stops)
         return any(fnmatchcase(item, glob) or fnmatchcase(get_program(item), glob) for glob in globs)
 
     def drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
-        """Return the items without those that may stop."""
+        """Return the given health items, excluding the items that are allowed to stop."""
         return frozenset(item for item in items if not self.may_stop(item))
 
 
 def _is_at_risk(item: str, programs: Collection[str] | None) -> bool:
-    """Return whether a batch that may restart some programs, or any for None, is to blame if an item is lost (U43)."""
+    """Return whether the failure of a health item would be attributed to the batch.
+
+    ``programs`` are the programs that the batch may restart. None means any program.
+    """
     if is_hosted(item):
-        # A user can break a router at any time, which must not roll back an option of Nova.
+        # A user can break a router at any time. That must not roll back an unrelated change, such as a Nova option.
         return programs is None or get_program(item) in programs
-    # A backup can desync a database at any time. HAProxy's row shows whether the database itself has come back.
+    # A backup can desync Galera at any time. The HAProxy backend status shows whether the database is available.
     return item != GALERA_ITEM
 
 
 def _list_idle_agents(before: HealthSample, after: HealthSample) -> list[str]:
-    """Return Neutron's agents that were restarted between two samples, but have nothing that shows that they work."""
+    """Return the Neutron agents that restarted between two samples, but host no router or network to check."""
     restarted = {get_program(item) for item, _ in after.healthy.items() - before.healthy.items() if is_daemon(item)}
     idle_kinds = after.listed_kinds.difference(map(get_item_kind, (*after.healthy, *after.unhealthy)))
     return sorted(restarted.intersection(HOSTING_AGENTS[kind] for kind in idle_kinds))
 
 
 def _drop_programs(items: Iterable[str], other_items: Iterable[str]) -> frozenset[str]:
-    """Return the items without the other ones, and without what their daemons provide, such as a connection."""
+    """Return ``items`` without ``other_items``.
+
+    Removing a daemon also removes its related health items, such as its RabbitMQ connection.
+    """
     other_items = set(other_items)
     programs = {get_program(item) for item in other_items if is_daemon(item)}
     return frozenset(item for item in items if item not in other_items and get_program(item) not in programs)
@@ -491,8 +529,8 @@ def _drop_programs(items: Iterable[str], other_items: Iterable[str]) -> frozense
 def _pair_with_peers(
     batches: Sequence[Batch], members: Mapping[str, frozenset[str]], conditions: Mapping[str, NodeCondition]
 ) -> Iterator[tuple[str, str]]:
-    """Yield each node of the batches with each peer that must already be well now."""
-    # A peer in an earlier batch may be repaired by it. It is judged when the node's own batch is about to start.
+    """Yield ``(node ID, peer ID)`` for each cluster peer that must be healthy before the batches start."""
+    # Skip peers in earlier batches, which may repair them. They are checked just before this node's batch starts.
     deployed_ids: set[str] = set()
     paired_roles = set()
     for batch in batches:
@@ -500,10 +538,10 @@ def _pair_with_peers(
         member_ids = [node_id for node_id in batch.node_ids if node_id in members]
         is_repair = bool(member_ids) and all(conditions[node_id].down for node_id in member_ids)
         keys = [key for node_keys in batch.keys.values() for key in node_keys]
-        is_going_back = is_repair and bool(keys) and all(key.is_removed for key in keys)
-        for node_id in () if is_going_back else member_ids:
-            if members[node_id] not in paired_roles:  # A later node with the same roles has no other peers.
+        is_revert = is_repair and bool(keys) and all(key.is_removed for key in keys)
+        for node_id in () if is_revert else member_ids:
+            if members[node_id] not in paired_roles:  # Later nodes with the same roles have the same peers.
                 paired_roles.add(members[node_id])
                 yield from ((node_id, peer) for peer in list_peers([node_id], members) if peer not in deployed_ids)
         if is_repair:
-            return  # What would stop a later batch must not prevent the repair.
+            return  # A problem that affects only later batches must not prevent the repair.

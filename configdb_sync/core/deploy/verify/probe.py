@@ -1,4 +1,4 @@
-"""Run the operator's own check on the master after a batch (U37)."""
+"""Run the operator's ``--check`` command (the *probe*) on the master after each batch (U37)."""
 
 from __future__ import annotations
 
@@ -15,18 +15,21 @@ from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.deploy.report import RolloutFailedError
 
 PROBE_ITEM = "check:command"
-"""Stands for the command among a node's health items. Only a rollout can check it, because it is not stored."""
+"""The health item that represents the ``--check`` command. The command is not stored, so only a rollout can run it."""
 
 _STANDARD_ERROR = 2
 _POLL_SECONDS = 0.05
 _MAX_READ_BYTES = 2**20
 
-MISSING_PROBE_HINT = f"give `check` again, or go on without it with `allow_stop={PROBE_ITEM}`"
+MISSING_PROBE_HINT = f"specify `check` again, or skip the check with `allow_stop={PROBE_ITEM}`"
 
 
 @dataclass(frozen=True)
 class CommandProbe:
-    """A shell command that exits with 0 if the cloud is well. It may contain a password, so no message quotes it."""
+    """A shell command that exits with status 0 if the cloud is healthy.
+
+    The command may contain a password, so it is never included in messages.
+    """
 
     command: str = field(repr=False)
     environment_id: int
@@ -35,9 +38,9 @@ class CommandProbe:
     def run(
         self, node_ids: Collection[str], check_interruption: Callable[[], None] | None = None
     ) -> RolloutFailedError | None:
-        """Run the command for the nodes of a batch, and return an error unless it succeeds.
+        """Run the command for the nodes of a batch. Return an error if it fails, otherwise None.
 
-        ``check_interruption`` is called while it runs. If that raises, the command is killed.
+        ``check_interruption`` is called regularly during the run. If it raises an exception, the command is killed.
         """
         sorted_ids = sorted(node_ids, key=natural_sort_key)
         variables = {"ROLLOUT_ENV": str(self.environment_id), "ROLLOUT_NODES": " ".join(sorted_ids)}
@@ -52,13 +55,13 @@ class CommandProbe:
                 return None
             problem = f"exited with {exit_code}"
         return RolloutFailedError(
-            f"the command of `check` {problem} after the deployment of {format_node_ids(sorted_ids)}",
+            f"the `check` command {problem} after the deployment of {format_node_ids(sorted_ids)}",
             hint="its output is on standard error",
         )
 
     def _execute(self, variables: dict[str, str], check_interruption: Callable[[], None]) -> int:
-        # The command has its own session and pipe. So it gets no signal from the terminal, and cannot fail for the loss
-        # of that terminal, either of which would be taken for its verdict.
+        # Run the command in its own session and capture its output. Otherwise, a terminal signal or a closed terminal
+        # could kill it, which would be mistaken for a failed check.
         with subprocess.Popen(  # noqa: S602  # running the operator's shell command is the purpose
             self.command,
             shell=True,
@@ -81,7 +84,7 @@ class CommandProbe:
         os.set_blocking(descriptor, False)
         for _ in range(math.ceil(self.timeout_seconds / _POLL_SECONDS)):
             check_interruption()
-            # The end of the output says nothing, because a process in the background may keep the pipe open.
+            # Wait for the process instead of for EOF, because a background process may keep the pipe open.
             with suppress(subprocess.TimeoutExpired):
                 process.wait(_POLL_SECONDS)
             _forward_output(descriptor)
@@ -91,7 +94,10 @@ class CommandProbe:
 
 
 def _forward_output(descriptor: int) -> None:
-    """Copy what is in a pipe to standard error, if that still works. Standard output is reserved for the report."""
+    """Copy pending output from a pipe to standard error, ignoring errors.
+
+    Standard output is reserved for the report.
+    """
     with suppress(OSError):
         output = os.read(descriptor, _MAX_READ_BYTES)
         while output:
@@ -99,6 +105,9 @@ def _forward_output(descriptor: int) -> None:
 
 
 def describe_missing_probe(node_ids: Collection[str]) -> str:
-    """Return why nodes cannot pass without the command, which is never stored because it may hold a secret."""
+    """Return the error message for nodes that still need to pass an earlier ``--check`` command.
+
+    The operator must specify the command again. It is never stored, because it may contain a secret.
+    """
     nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
-    return f"the command of an earlier `check` has not succeeded for {nodes}"
+    return f"the `check` command from an earlier rollout has not succeeded for {nodes}"

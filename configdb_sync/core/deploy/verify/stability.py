@@ -1,8 +1,8 @@
-"""Judge a node's health items by a series of timed samples (U37, U43). No I/O.
+"""Evaluate a node's health from a series of timed samples (U37, U43). This module performs no I/O.
 
-A daemon that crashes and is started again looks healthy in most single samples. So an item is *stable* only once it has
-kept its mark, such as its process ID, for ``SETTLE_SECONDS``. It has *failed* only on evidence that a daemon with good
-settings never gives. Anything between the two needs more samples.
+A daemon in a crash loop looks healthy in most individual samples. Each healthy item therefore carries a *mark*, such as
+its process ID. An item is *stable* once its mark has remained unchanged for ``SETTLE_SECONDS``. It has *failed* only if
+it behaves in a way that a correctly configured daemon never does. In all other cases, more samples are needed.
 """
 
 from __future__ import annotations
@@ -17,35 +17,42 @@ from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
 from configdb_sync.fuel.nodes.readiness import get_item_kind, is_hosted
 
 SETTLE_SECONDS = 22.0
-"""How long an item must stay healthy. A daemon that crashes on a bad setting runs for a moment after each start, and
-Pacemaker looks at it only every 20 seconds."""
+"""How long a service must remain healthy to be considered stable.
+
+A daemon that crashes on a bad setting runs briefly after each start, and Pacemaker checks it only every 20 seconds.
+"""
 
 SUSPECT_SETTLE_SECONDS = 60.0
-"""The same for a daemon that is suspected of crashing. On a busy node, one can take longer than ``SETTLE_SECONDS`` to
-reach the bad setting (U42)."""
+"""How long a daemon that is suspected of crashing must remain healthy to be considered stable (U42).
+
+On a busy node, a daemon can run for longer than ``SETTLE_SECONDS`` before it crashes on a bad setting.
+"""
 
 GRACE_SECONDS = 15.0
-"""How long a daemon may keep crashing, or its job stay stopped. What it depends on may have been restarted too."""
+"""How long a daemon may keep crashing or remain stopped, to allow for dependencies that were restarted too."""
 
 ERROR_SECONDS = 30.0
-"""How long a service may keep reporting an error, such as HTTP 500, although what it depends on is healthy (U43)."""
+"""How long a service may keep reporting an error, such as HTTP 500, while its dependencies are healthy (U43)."""
 
 _KINDS_WITH_ERRORS = frozenset({"apache", "api", "bridge", "database", "volume"})
-"""These items are unhealthy only after an explicit error. A router or a row in HAProxy also is while it starts."""
+"""The kinds of health item that are unhealthy only after an explicit error.
+
+Other kinds, such as routers and HAProxy backends, are also unhealthy during a normal startup.
+"""
 
 _DEPENDENCY = re.compile("haproxy|keystone|memcached|mysql|vip_")
-"""The start of the programs without which a service with good settings reports errors too."""
+"""Matches the programs that other services depend on. While these are down, correctly configured services fail too."""
 
 
 @dataclass
 class _Track:
-    """What the samples have shown of one item.
+    """The observed history of one health item.
 
     Attributes:
-        since: The end of the first sample that showed its present state.
-        mark: None while it is not healthy.
-        marks: All the marks that it has had, except the empty one, which names no process.
-        lost_marks: Those of them after which it was missing.
+        since: The end time of the first sample that showed the item's current state.
+        mark: The item's current mark, such as a process ID, or None while it is not healthy.
+        marks: All marks seen so far. The empty mark is excluded, because it does not identify a process.
+        lost_marks: The marks that were followed by a sample in which the item was down.
     """
 
     since: float
@@ -66,16 +73,16 @@ class _Track:
 
 @dataclass
 class HealthHistory:
-    """The samples of one node. Times are seconds of a monotonic clock.
+    """The health samples of one node. Times are in seconds on a monotonic clock.
 
-    It is unknown when within a sample the node looked. So a state counts from the end of the first sample that showed
-    it to the beginning of the last one.
+    Taking a sample takes time, and the exact moment of the observation is unknown. The duration of a state is therefore
+    measured from the end of the first sample that showed it to the start of the latest sample.
 
     Attributes:
-        latest: The last sample that the node has sent.
-        is_silent: Whether it has missed a sample since.
-        known_unstable: The items that did not settle while they were awaited, and have not been stable since.
-        suspects: The items that need ``SUSPECT_SETTLE_SECONDS`` to be stable.
+        latest: The most recent sample received from the node.
+        is_silent: Whether the node failed to respond to the last request.
+        known_unstable: The items that did not stabilize during an earlier wait, and have not been stable since.
+        suspects: The items suspected of crashing, which must remain healthy for ``SUSPECT_SETTLE_SECONDS``.
     """
 
     latest: HealthSample = field(default_factory=HealthSample)
@@ -89,11 +96,11 @@ class HealthHistory:
     _last_error: NodeError | None = None
 
     def start_over(self) -> HealthHistory:
-        """Return a history without samples that still knows which items have been in doubt."""
+        """Return an empty history that retains ``known_unstable`` and ``suspects``."""
         return HealthHistory(known_unstable=self.known_unstable, suspects=self.suspects)
 
     def add(self, sample: HealthSample | NodeError, began: float, ended: float) -> None:
-        """Add the next sample. A missed reply says nothing about the items."""
+        """Add a health sample. If the node did not respond, the state of its items remains unchanged."""
         self.is_silent = isinstance(sample, NodeError)
         if isinstance(sample, NodeError):
             self._last_error = sample
@@ -109,18 +116,22 @@ class HealthHistory:
 
     @property
     def error(self) -> NodeError | None:
-        """Why the node cannot be judged: it has missed the last sample, or so many that the others are too few."""
+        """The error that prevents evaluating the node, or None.
+
+        A node cannot be evaluated if it missed the last sample, or missed so many that too few samples remain.
+        """
         is_too_short = self._first_at is None or self._last_at < self._first_at + SETTLE_SECONDS
         return self._last_error if self.is_silent or is_too_short else None
 
     @property
-    def unsettled(self) -> frozenset[str]:
-        """The items that have come, gone or changed their mark within ``SETTLE_SECONDS``."""
+    def recently_changed(self) -> frozenset[str]:
+        """The health items that appeared, disappeared or restarted within the last ``SETTLE_SECONDS``."""
         return frozenset(item for item in self._tracks if self._last_at < self._get_settling_time(item))
 
     def _get_settling_time(self, item: str) -> float:
         if is_hosted(item):
-            # Users change their networks all the time, so a busy cloud would never settle. The agents still have to.
+            # Users change routers and networks constantly, so do not wait for them to stabilize. Their agents must
+            # still be stable.
             return -math.inf
         track = self._tracks[item]
         is_suspect = item in self.suspects and track.mark is not None
@@ -128,50 +139,54 @@ class HealthHistory:
 
     @property
     def stable(self) -> frozenset[str]:
-        """The items that are healthy, and have kept their mark for ``SETTLE_SECONDS``."""
-        return frozenset(self.latest.healthy) - self.unsettled
+        """The items that have been healthy, with an unchanged mark such as a process ID, for ``SETTLE_SECONDS``."""
+        return frozenset(self.latest.healthy) - self.recently_changed
 
     def summarize(self) -> HealthSample | NodeError:
-        """Return one sample that stands for all. Only the stable items are healthy in it."""
-        unstable = self.unsettled | self.known_unstable
+        """Combine the history into a single sample in which only stable items are listed as healthy."""
+        unstable = self.recently_changed | self.known_unstable
         healthy = {item: self.latest.healthy[item] for item in self.stable}
         unhealthy = self.latest.unhealthy - unstable
         return self.error or replace(self.latest, healthy=healthy, unhealthy=unhealthy, unstable=unstable)
 
     def predict_settling(self, items: Collection[str]) -> float | None:
-        """Return when the last of some items will have settled if nothing changes, or None if there is no such time."""
-        times = [self._get_settling_time(item) for item in self.unsettled.intersection(items)]
+        """Return the time at which all the given items will have stabilized if nothing changes.
+
+        Returns None if they have already stabilized, or if the node is not responding.
+        """
+        times = [self._get_settling_time(item) for item in self.recently_changed.intersection(items)]
         return None if self.is_silent else max(times, default=None)
 
     def list_restarted(self, items: Collection[str]) -> frozenset[str]:
-        """Return the daemons among some items that have got a new process, and have not settled since."""
-        daemons = filter(is_daemon, self.unsettled.intersection(items))
+        """Return the daemons among ``items`` that have restarted and have not stabilized since."""
+        daemons = filter(is_daemon, self.recently_changed.intersection(items))
         return frozenset(item for item in daemons if len(self._tracks[item].marks) > 1)
 
-    def list_unwell(self, items: frozenset[str], *, is_starting: bool = False) -> frozenset[str]:
-        """Return those of some items that are missing or were restarted. It is no fault to be merely too young.
+    def list_unhealthy(self, items: frozenset[str], *, is_starting: bool = False) -> frozenset[str]:
+        """Return the given items that are down or have restarted. An item that merely started recently is not included.
 
-        What follows from a running daemon, such as its connection, is missing after every restart. With
-        ``is_starting``, that is left out.
+        Dependent items, such as a daemon's RabbitMQ connection, are briefly down after every restart. They are ignored
+        if ``is_starting`` is true.
         """
         missing = items.difference(self.latest.healthy)
         return self.list_restarted(items).union(filter(is_daemon, missing) if is_starting else missing)
 
     def list_failed(self, items: frozenset[str]) -> frozenset[str]:
-        """Return what is down of some items if one of them has clearly failed, and otherwise nothing."""
+        """Return all unhealthy ``items`` if at least one has clearly failed. Otherwise return an empty set."""
         pending = items - self.stable
         programs = {get_program(item) for item in pending if self._has_stopped(item) or self._is_crash_looping(item)}
         if not programs and not any(self._has_steady_error(item, pending) for item in pending):
             return frozenset()
-        return self.list_unwell(items).union(item for item in pending if get_program(item) in programs)
+        return self.list_unhealthy(items).union(item for item in pending if get_program(item) in programs)
 
     def _has_stopped(self, item: str) -> bool:
         return item in self._stopped_since and self._last_at >= self._stopped_since[item] + GRACE_SECONDS
 
     def _has_steady_error(self, item: str, pending: Collection[str]) -> bool:
-        """Return whether an item keeps reporting an error that none of the other ``pending`` items can explain.
+        """Return whether an item keeps reporting an error that is not explained by a dependency in ``pending``.
 
-        For example, Glance responds with 503 until HAProxy has taken the only Keystone back, which takes a minute.
+        For example, after the only Keystone instance restarts, Glance responds with 503 for about a minute, until
+        HAProxy marks Keystone as up. This is not a Glance failure.
         """
         if get_item_kind(item) not in _KINDS_WITH_ERRORS or item not in self.latest.unhealthy:
             return False
@@ -180,14 +195,16 @@ class HealthHistory:
         return awaited_services <= {own_service} and self._last_at >= self._tracks[item].since + ERROR_SECONDS
 
     def _is_crash_looping(self, item: str) -> bool:
-        """Return whether a daemon has ended at least twice, and once after the ``GRACE_SECONDS``."""
+        """Return whether a daemon has exited at least twice, including once after the grace period."""
         track = self._tracks.get(item)
         if track is None or self._first_at is None or not is_daemon(item):
             return False
         if track.since < self._first_at + GRACE_SECONDS:
             return False
-        # Pacemaker's mark is the oldest process. That is briefly a worker if it outlives its parent.
+        # A Pacemaker resource is identified by its oldest process. Allow one extra, because a worker can briefly
+        # outlive its parent.
         max_processes = 3 if item.startswith("pacemaker:") else 2
-        # Pacemaker starts a daemon again only much later, so its end must count. But one gap may be a failed check.
+        # Pacemaker is slow to restart a daemon, so count exits as well as restarts. Require a second sample to confirm
+        # an exit, because a single miss may be a faulty check.
         is_confirmed = track.mark is not None or self._last_at > track.since
         return len(track.marks) > max_processes or (is_confirmed and len(track.lost_marks - {track.mark}) > 1)

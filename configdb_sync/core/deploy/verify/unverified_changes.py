@@ -1,11 +1,13 @@
-"""Notice when Fuel gives a change to deployed nodes without a rollout, and check those nodes afterward (U42).
+"""Detect changes that Fuel applies to existing nodes outside a rollout, and check those nodes afterward (U42).
 
-Fuel's deployments apply every override that is not blocked. So that this never goes unnoticed:
+Every Fuel deployment applies all overrides that are not blocked. A change that reaches a node this way is *unverified*,
+because no rollout has checked it. It is monitored in three steps:
 
-1. The stage ``main`` notes which daemons are running, in one request, and the operator is notified.
-2. The background job after the stage ``post`` compares the daemons with that, and blocks the change if one is down.
-   If the deployment fails before that stage, the watch reports the outage, and ``deploy`` blocks the change.
-3. ``deploy`` compares them again before it plans, because a daemon may read an option only when it restarts days later.
+1. The ``main`` stage records the running daemons with a single request, and notifies the operator.
+2. After the ``post`` stage, a background job checks these daemons, and blocks the change if any is down. If the
+   deployment fails before that stage, ``watch`` reports the outage and ``deploy`` blocks the change.
+3. ``deploy`` checks the daemons again before planning, because a daemon may not read an option until it restarts days
+   later.
 """
 
 from __future__ import annotations
@@ -28,23 +30,26 @@ from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.rules import RuleSet
-from configdb_sync.core.overrides.tracking.states import KeyDeployment, TrackedNode, UntriedChange, UntriedKey
+from configdb_sync.core.overrides.tracking.states import KeyDeployment, TrackedNode, UnverifiedChange, UnverifiedKey
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import get_program, is_daemon
 from configdb_sync.fuel.nodes.readiness import get_item_kind
 
 
-def list_untried_keys(node: TrackedNode) -> list[UntriedKey]:
-    """Return the changes that Fuel's tasks are about to read on a node, unless this is its first deployment."""
-    known_keys = {key.key: key for key in (node.untried.keys if node.untried else ())}
+def list_unverified_keys(node: TrackedNode) -> list[UnverifiedKey]:
+    """Return the changes that Fuel is about to apply to a node and that no rollout has checked.
+
+    The result is empty for a node's first deployment.
+    """
+    known_keys = {key.key: key for key in (node.unverified.keys if node.unverified else ())}
     keys = []
     for entry in () if node.is_new else node.keys:
         known = known_keys.get(entry.key)
-        if entry.is_untried and (known is None or known.digest != entry.digest):
-            keys.append(UntriedKey(entry.key, entry.digest, _list_readers(entry)))
-        elif known and (entry.is_untried or entry.dropped_options):
-            # Fuel never removes an option's line, so a daemon can still read one that has been unset or blocked.
+        if entry.is_unverified and (known is None or known.digest != entry.digest):
+            keys.append(UnverifiedKey(entry.key, entry.digest, _list_readers(entry)))
+        elif known and (entry.is_unverified or entry.dropped_options):
+            # Fuel never removes an option from its file, so a daemon can still read a value that was unset or blocked.
             keys.append(known)
     return keys
 
@@ -56,18 +61,18 @@ def _list_readers(entry: KeyDeployment) -> frozenset[str] | None:
     return frozenset(program for option in options for program in list_affected_programs(*option))
 
 
-def _may_affect(key: UntriedKey, item: str) -> bool:
-    # The items for database credentials and bridges are left out. They judge a file, which no daemon may have read yet.
+def _may_affect(key: UnverifiedKey, item: str) -> bool:
+    # Skip the database credential and bridge checks. They test a configuration file that may not be in use yet.
     is_service = is_daemon(item) or get_item_kind(item) in {"apache", "api", "dhcp", "router", "volume"}
     return is_service and (key.programs is None or get_program(item) in key.programs)
 
 
-def _select_daemons(keys: Collection[UntriedKey], marks: Mapping[str, str]) -> dict[str, str]:
+def _select_daemons(keys: Collection[UnverifiedKey], marks: Mapping[str, str]) -> dict[str, str]:
     return {item: mark for item, mark in marks.items() if any(_may_affect(key, item) for key in keys)}
 
 
-def describe_untried_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: RuleSet, masker: Masker) -> str:
-    """Return the text of the notification about some keys, each given with a node. It has authors, but no values."""
+def describe_unverified_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: RuleSet, masker: Masker) -> str:
+    """Return the notification text for unverified ``(node, key)`` pairs. It includes authors but not values."""
     authors_by_key: dict[KeyPath, set[str]] = defaultdict(set)
     node_ids = set()
     for node, key in keys:
@@ -80,14 +85,15 @@ def describe_untried_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: RuleSe
         for key, authors in sorted(authors_by_key.items())
     )
     nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
-    return f"this deployment applies changes to {nodes} that no rollout has tried there: {changes}"
+    return f"this deployment applies changes that no rollout has verified on {nodes}: {changes}"
 
 
-def find_likely_causes(changes: Mapping[str, UntriedChange], down: Mapping[str, frozenset[str]]) -> KeyDigests:
-    """Return the keys to block, given the untried changes and the daemons that are ``down``, both by node ID.
+def find_likely_causes(changes: Mapping[str, UnverifiedChange], down: Mapping[str, frozenset[str]]) -> KeyDigests:
+    """Return the keys to block, given the unverified changes and the daemons that are ``down``, both by node ID.
 
-    The new keys of a deployment stay together. An older key has passed a check, and is blamed only if no new one can be
-    the cause. Otherwise, one typo would take away all the options that a cloud has been running with.
+    If a key that is new in this deployment could have caused the outage, all new keys are blocked together. Older keys
+    have already passed a check, so they are blocked only if no new key could be the cause. Otherwise, a single typo
+    would block all the options that the cloud has been running with.
     """
     suspects = {
         key
@@ -103,33 +109,39 @@ def find_likely_causes(changes: Mapping[str, UntriedChange], down: Mapping[str, 
 
 
 @dataclass(frozen=True)
-class UntriedChecker:
-    """Watches the daemons that untried changes may harm. Its methods raise ``BusError`` and ``StateError``."""
+class UnverifiedChangeChecker:
+    """Monitors the daemons affected by changes that Fuel deployed outside a rollout.
+
+    Its methods may raise ``BusError`` or ``StateError``.
+    """
 
     tracker: DeploymentTracker
     journal: RolloutJournal
     health: HealthMonitor
 
-    def record_baseline(self, keys: Mapping[str, Collection[UntriedKey]]) -> None:
-        """Store the untried keys of some nodes, by node ID, with the daemons that run there now. It does not wait."""
+    def record_baseline(self, keys: Mapping[str, Collection[UnverifiedKey]]) -> None:
+        """Store each node's unverified keys and its currently running daemons, without waiting for stability."""
         self.health.begin_watching(keys)
-        earlier, down = self.tracker.list_untried(), self.journal.load().stopped_services
+        earlier, down = self.tracker.list_unverified(), self.journal.load().stopped_services
         changes = {}
         for node_id, node_keys in keys.items():
             marks = dict(self.health.get_sample(node_id).healthy)
             if node_id in earlier and not earlier[node_id].is_checked:
                 # The previous deployment has not reached its last stage, and may have killed a daemon already.
                 marks |= earlier[node_id].daemons
-            # A correction must not be blamed for the crashes that it is meant to end.
+            # Exclude daemons that are already down, so that their crashes are not attributed to the correction.
             marks = {item: mark for item, mark in marks.items() if item not in down.get(node_id, ())}
-            changes[node_id] = UntriedChange(tuple(node_keys), _select_daemons(node_keys, marks))
-        self.tracker.record_untried(changes)
+            changes[node_id] = UnverifiedChange(tuple(node_keys), _select_daemons(node_keys, marks))
+        self.tracker.record_unverified(changes)
 
-    def record_outages(self, changes: Mapping[str, UntriedChange]) -> dict[str, frozenset[str]]:
-        """Check the daemons of some nodes. Add those that crash or have died to the journal, and return them.
+    def record_outages(self, changes: Mapping[str, UnverifiedChange]) -> dict[str, frozenset[str]]:
+        """Check the daemons that unverified changes may affect, and record any outages in the rollout journal.
 
-        Both mappings are by node ID. Only a healthy node counts as checked. The nodes that Fuel has just installed had
-        no daemons before, so they are searched only for those that the others have lost.
+        Only healthy nodes are marked as checked. Newly installed nodes have no baseline, so they are checked only for
+        the daemons that went down on other nodes.
+
+        Returns:
+            The daemons that are crashing or have stopped, by node ID.
         """
         results = self.health.find_crashed({node_id: change.daemons for node_id, change in changes.items()})
         down = {node_id: items for node_id, items in results.items() if not isinstance(items, NodeError)}
@@ -148,13 +160,17 @@ class UntriedChecker:
             node_id: self._build_checked_change(node_id, tracked.get(node_id, TrackedNode()))
             for node_id in changes.keys() - results.keys()
         }
-        self.tracker.record_untried(checked)
+        self.tracker.record_unverified(checked)
         return down
 
-    def _build_checked_change(self, node_id: str, node: TrackedNode) -> UntriedChange | None:
-        """Return what to remember about a healthy node. Only an option can still do harm without another deployment."""
+    def _build_checked_change(self, node_id: str, node: TrackedNode) -> UnverifiedChange | None:
+        """Return the record to keep for a node that passed its check, or None.
+
+        Only daemons that read changed service options are still monitored. Other keys cannot cause harm without another
+        deployment.
+        """
         undeployed_keys = {entry.key for entry in node.keys if entry.state.is_outstanding}
-        recorded_keys = node.untried.keys if node.untried else ()
+        recorded_keys = node.unverified.keys if node.unverified else ()
         keys = tuple(replace(key, is_new=False) for key in recorded_keys if key.key in undeployed_keys)
         daemons = _select_daemons([key for key in keys if key.programs], self.health.get_sample(node_id).healthy)
-        return UntriedChange(keys, daemons, is_checked=True) if keys else None
+        return UnverifiedChange(keys, daemons, is_checked=True) if keys else None
