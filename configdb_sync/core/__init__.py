@@ -1,1 +1,1 @@
-"""Rules, syncs and rollouts, and the questions that operators ask about them."""
+"""The core logic: override rules, syncs, rollouts, and queries on settings and their history."""

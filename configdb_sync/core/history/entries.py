@@ -1,4 +1,4 @@
-"""The entries of the log: runs from the master's database, and changes from ConfigDB (U14, U17)."""
+"""History entries: sync runs from the state database, and changes recorded in ConfigDB (U14, U17)."""
 
 from __future__ import annotations
 
@@ -21,9 +21,12 @@ from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 
 @dataclass(frozen=True)
 class ChangeEntry:
-    """A change of an environment. The values of its rules are masked.
+    """A history entry for a change to an environment. Secrets in rule values are masked.
 
-    The rules that only got another manager are not in ``change``. ``taken_over`` has them as they were before.
+    Attributes:
+        change: The change, excluding the rules in ``taken_over``.
+        taken_over: The previous versions of rules for which only the manager (the overrides file that owns the rule)
+            changed.
     """
 
     environment_id: int
@@ -47,7 +50,7 @@ Entry: TypeAlias = StoredRun | ChangeEntry
 
 @dataclass(frozen=True)
 class Log(NoTruthValue):
-    """Runs and changes, the newest first. ``errors`` explains why changes are missing, if any are."""
+    """Sync runs and changes, newest first. If changes could not be read, ``errors`` contains the reasons."""
 
     _truth_hint = "`entries`"
 
@@ -57,11 +60,11 @@ class Log(NoTruthValue):
 
 @dataclass(frozen=True)
 class RunDetails:
-    """A run with what it did on each node.
+    """A sync run and its results on each node.
 
     Attributes:
-        report: Its report as ``json``, ``text`` and ``markdown``, or None if it has none.
-        errors: Errors from reading the changes. If there are any, this run may not be the newest entry.
+        report: The run's report under the keys ``json``, ``text`` and ``markdown``, or None if no report is stored.
+        errors: Errors from reading the change history. If there are any, this run may not be the newest entry.
     """
 
     run: StoredRun
@@ -72,7 +75,11 @@ class RunDetails:
 
 @dataclass(frozen=True)
 class ChangeDetails(ChangeEntry):
-    """A change with the masked differences of each raw block, or None where its versions are no longer kept."""
+    """A change, including the differences that it made to raw documents.
+
+    ``differences`` maps each changed block to its masked differences, or to None if the required document versions are
+    no longer stored.
+    """
 
     differences: Mapping[BlockChange, Sequence[diff.LeafChange] | None]
 
@@ -83,7 +90,7 @@ def get_entry_time(entry: Entry) -> datetime:
 
 
 def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
-    """Merge logs that are ordered newest first. Each keeps its own order, even if a clock was wrong."""
+    """Merge logs that are ordered newest first. The order within each log is preserved, even if a clock was wrong."""
     return list(heapq.merge(*logs, key=get_entry_time, reverse=True))
 
 

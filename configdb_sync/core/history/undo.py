@@ -1,4 +1,4 @@
-"""Reverse one history entry, as a new entry (U17)."""
+"""Undo a change from the history, and record the undo as a new history entry (U17, U39)."""
 
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ _ABSENT_DIGEST = compute_digest(ABSENT)
 
 
 class NoSuchEntryError(SettingsError):
-    """The history does not have the change or version, or no longer keeps it."""
+    """The requested change or document version does not exist, or is no longer stored."""
 
 
 class UndoConflictError(SettingsError):
-    """A rule or key was changed again after the entry that is to be undone."""
+    """A change cannot be undone, because one of its rules or keys was modified again later."""
 
 
 def find_change(rule_set: RuleSet, revision: int | None) -> Change:
-    """Return a change by its number, or the last one for None. Raises ``NoSuchEntryError``."""
+    """Return the change numbered ``revision``, or the latest change if it is None. Raises ``NoSuchEntryError``."""
     for change in reversed(rule_set.history):
         if revision in {None, change.revision}:
             return change
@@ -44,7 +44,7 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
 
 
 def _find_change_to_undo(rule_set: RuleSet, revision: int | None) -> Change:
-    """Like ``find_change``, but pass over what a rollout has recorded, which only a retry may lift (U39)."""
+    """Like ``find_change``, but exclude rollout results. A failed value is unblocked by a retry, not by an undo."""
     if revision is None:
         changes = tuple(change for change in rule_set.history if change.action not in ROLLOUT_ACTIONS)
         return find_change(replace(rule_set, history=changes), None)
@@ -83,7 +83,7 @@ def undo_change(documents: RawEditor, revision: int | None, *, reason: str | Non
 
 
 def _warn_about_files(change: Change, rule_set: RuleSet) -> list[str]:
-    """Return a warning for each rule of ``change`` that a file has taken over since, and so still declares."""
+    """Return a warning for each undone rule that an overrides file now manages and therefore still declares."""
     added_by_id = {rule.id: rule for rule in change.without_takeovers().added}
     return [
         f"Warning: the file {rule.manager} declares {rule}; change the file before you apply it again."
@@ -95,7 +95,7 @@ def _warn_about_files(change: Change, rule_set: RuleSet) -> list[str]:
 def group_blocks_by_document(
     documents: RawDocuments, blocks: Iterable[BlockChange]
 ) -> dict[tuple[DocumentAddress, str], list[BlockChange]]:
-    """Return changed blocks by the address and kind of their document."""
+    """Group changed blocks by their document's address and kind (values or overrides)."""
     groups = defaultdict(list)
     for block in blocks:
         groups[documents.locate(block.levels, block.data_source), block.kind].append(block)
@@ -105,9 +105,10 @@ def group_blocks_by_document(
 def find_blocks_by_digest(
     client: ConfigDBClient, address: DocumentAddress, kind: str, digests_by_key: dict[str, str]
 ) -> dict[str, JsonOrAbsent]:
-    """Search a document's versions for the top-level values that have these digests, and return them by key.
+    """Search a document's versions for the top-level values with the given digests, and return them by key.
 
-    A key is omitted if no remaining version has its value. On a server without versions, only the current one remains.
+    A key is omitted if no stored version contains the value. If the server does not store versions, only the current
+    document is searched.
     """
     values_by_key: dict[str, JsonOrAbsent] = {
         key: ABSENT for key, digest in digests_by_key.items() if digest == _ABSENT_DIGEST
@@ -131,9 +132,9 @@ def _restore_blocks(
     build_conflict_error: Callable[[BlockChange], UndoConflictError],
     document: Json,
 ) -> Json:
-    """Return a document with the original blocks instead of the changed ones.
+    """Return a copy of the document with the changed blocks restored to their original values.
 
-    A block that is already restored is no conflict, so that an interrupted undo can be repeated.
+    A block that is already restored does not cause a conflict, so an interrupted undo can be repeated.
     """
     for block in changed_blocks:
         if compute_digest(document.get(block.key, ABSENT)) not in {block.before, block.after}:
@@ -143,10 +144,10 @@ def _restore_blocks(
 
 
 def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
-    """Return the current rules with ``change`` reversed. Raises ``UndoConflictError`` if its rules changed since.
+    """Return the current rules with ``change`` undone. Raises ``UndoConflictError`` if its rules were modified later.
 
-    A takeover is no change, so it causes no conflict. A rule that ``change`` has only taken over is handed back,
-    unless it has changed since.
+    A *takeover* changes only which overrides file manages a rule. A later takeover does not cause a conflict. If
+    ``change`` itself took a rule over, the previous manager is restored, unless the rule has changed since.
     """
     current_by_id = {rule.id: rule for rule in rule_set.rules}
     edits = change.without_takeovers()
@@ -172,7 +173,7 @@ def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change
             if block.key not in original_values:
                 raise NoSuchEntryError(
                     f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
-                    hint="set the earlier value by hand; the embedded ConfigDB keeps only the newest versions of a"
+                    hint="set the earlier value manually; the embedded ConfigDB keeps only the newest versions of a"
                     " document, and tuning-box keeps none",
                 )
         update = partial(_restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))

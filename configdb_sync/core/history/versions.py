@@ -1,4 +1,4 @@
-"""The versions that the server keeps of one raw document, whoever wrote them (U17)."""
+"""List and compare the stored versions of a raw document, including versions written by other tools (U17)."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ class VersionDiff(NoTruthValue):
 
 @dataclass(frozen=True)
 class DocumentVersions:
-    """The versions of a document. Version 0 is the empty document, and None means the newest.
+    """The stored versions of a document. Version 0 is the empty document, and None selects the newest version.
 
-    The methods raise ``NoSuchEntryError`` for a version that is not kept, ``UnsupportedError`` if the server keeps
-    none, and ``ConfigDBError``.
+    The methods raise ``NoSuchEntryError`` if a version is not stored, ``UnsupportedError`` if the server does not
+    support versions, and ``ConfigDBError`` for other server errors.
     """
 
     view: OverrideView
@@ -42,7 +42,7 @@ class DocumentVersions:
 
     @cached_property
     def versions(self) -> list[DocumentVersion]:
-        """The versions that are kept, the newest first."""
+        """The stored versions, newest first."""
         return list_versions(self.view.storage.client, self.address, self.kind)
 
     def compare(self, old: int | None, new: int | None) -> VersionDiff:
@@ -56,7 +56,7 @@ class DocumentVersions:
         return VersionDiff(self.address, self.kind, old, new, changes)
 
     def _find_version(self, number: int | None) -> DocumentVersion:
-        """Return the version with this number, or the newest for None. Raises ``NoSuchEntryError``."""
+        """Return the given version, or the newest version if ``number`` is None. Raises ``NoSuchEntryError``."""
         for version in self.versions:
             if number in {None, version.number}:
                 return version

@@ -1,1 +1,1 @@
-"""Names that users type: nodes, roles and key paths."""
+"""Parse and resolve the node names, roles and key paths that users specify."""

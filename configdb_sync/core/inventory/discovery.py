@@ -1,4 +1,4 @@
-"""Resolve node names and roles against a node source, whose nodes may not have been synced yet (U25)."""
+"""Resolve node names and roles by reading the nodes' files, which also works before the first sync (U25)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,8 @@ def select_in_source(
     reader = HieraReader()
     for snapshot in source.read(node_ids):
         if isinstance(snapshot, NodeSnapshot) and (facts := _read_facts(snapshot, reader)):
-            # A node's level value also works as a name. The files do not contain it, so keep the known levels.
+            # A node can also be selected by its ConfigDB level value. The files do not contain the levels, so reuse the
+            # known ones.
             levels = nodes_by_id[snapshot.node_id].levels if snapshot.node_id in nodes_by_id else ()
             node = replace(Node.from_facts(facts, levels), id=snapshot.node_id)
             nodes_by_id[node.id] = node if facts.environment == environment_id else replace(node, roles=())

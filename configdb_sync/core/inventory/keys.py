@@ -24,13 +24,14 @@ _OTHER_BLOCK_SCORE = 0.5
 
 
 class NotAMappingError(ValueError):
-    """A key path leads through a list or a scalar."""
+    """A key path cannot be followed, because one of its parents is a list or a scalar."""
 
 
 def parse_key(key: str | Sequence[str]) -> KeyPath:
-    """Return the path for ``a."b.c".d``, for ``nova.conf:DEFAULT/debug``, or for a sequence of literal segments.
+    """Parse a key into a tuple of path segments.
 
-    Raises ``SettingsError`` if the key is empty or malformed.
+    The key can be a dotted path (``a."b.c".d``), a service option (``nova.conf:DEFAULT/debug``), or a sequence of
+    literal segments. Raises ``SettingsError`` if the key is empty or malformed.
     """
     if isinstance(key, str):
         try:
@@ -67,7 +68,7 @@ def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
 
 
 def get_value(data: JsonOrAbsent, path: KeyPath) -> JsonOrAbsent:
-    """Return the value at ``path``, or ``ABSENT``. Lists are not entered."""
+    """Return the value at ``path``, or ``ABSENT`` if there is none. A path cannot index into a list."""
     for segment in path:
         if data is ABSENT or not isinstance(data, (dict, Mapping)):
             return ABSENT
@@ -115,8 +116,9 @@ def guess_option_key(path: KeyPath) -> str | None:
 def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
     """Return up to five keys that resemble ``path``, the closest first (U25).
 
-    A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block or as
-    a service option. If the path looks like an option and its parent does not exist, that option comes first.
+    Suggestions include keys with one similarly spelled segment, and keys or service options with the same name in
+    another block. If ``path`` looks like a mistyped service option and its parent key does not exist, that option is
+    suggested first.
 
     >>> suggest_keys([{"debug": False, "verbose": True}], ("degub",))
     ['debug']
@@ -129,7 +131,7 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
         if path[2:] and isinstance(get_value(document, path[:-1]), Mapping):
             guessed_option = None
         scores.update(_find_similar_spellings(document, path))
-        for candidate in _find_namesakes(document, path):
+        for candidate in _find_keys_with_same_name(document, path):
             scores.setdefault(candidate, _OTHER_BLOCK_SCORE)
     if guessed_option:
         scores[parse_key(guessed_option)] = 1
@@ -138,7 +140,7 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
 
 
 def _find_similar_spellings(document: Document, path: KeyPath) -> Iterator[tuple[KeyPath, float]]:
-    """Yield each existing key that differs from ``path`` in one similar segment, with a similarity of up to 1."""
+    """Yield ``(key, similarity)`` for each existing key that differs from ``path`` in one similarly spelled segment."""
     for depth, segment in enumerate(path):
         parent = get_value(document, path[:depth])
         if not isinstance(parent, Mapping):
@@ -149,8 +151,8 @@ def _find_similar_spellings(document: Document, path: KeyPath) -> Iterator[tuple
                 yield candidate, similarity
 
 
-def _find_namesakes(document: Document, path: KeyPath) -> Iterator[KeyPath]:
-    """Yield the service options, and the keys in other top-level blocks, that have the name of ``path``."""
+def _find_keys_with_same_name(document: Document, path: KeyPath) -> Iterator[KeyPath]:
+    """Yield the service options and keys in other blocks whose name equals the last segment of ``path``."""
     option_name = get_option_title(path) or path[-1]
     for option, _ in iter_leaves(document.get(CONFIGURATION_KEY), (CONFIGURATION_KEY,)):
         title = get_option_title(option)

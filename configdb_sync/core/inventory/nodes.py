@@ -26,7 +26,7 @@ class Node:
     """A node as Fuel describes it.
 
     Attributes:
-        id: Nailgun's ID, the fact ``uid``.
+        id: The node ID in Nailgun, which is the ``uid`` key in the node's files.
         levels: Where ConfigDB stores the node's documents.
         name: The name in the Fuel UI.
         roles: Fuel's role names, such as ``primary-controller``.
@@ -92,16 +92,16 @@ def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
     if not matches:
         hint = suggest_names(name, (alias for node in nodes for alias in node.aliases)).strip()
         if any(node.has_role(name) for node in nodes):
-            hint = f"that is a role; give `role={name}`"
+            hint = f"that name is a role; use `role={name}`"
         node_ids = format_names(node.id for node in nodes) or "none"
         raise UnknownNodeError(f"there is no node {name!r}", hint=hint or f"known nodes: {node_ids}")
     return matches[0]
 
 
 def select_nodes(nodes: Sequence[Node], names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
-    """Return the named nodes and those with any of the roles, or all nodes if neither is given.
+    """Return the nodes that match any of the names or roles, or all nodes if both are empty.
 
-    Raises ``UnknownNodeError`` for a name or role that no node has, and ``AmbiguousNodeError``.
+    Raises ``UnknownNodeError`` if a name or role matches no node, and ``AmbiguousNodeError`` if a name matches several.
     """
     selected_nodes = [resolve_node(name, nodes) for name in names]
     selected_nodes += [node for role in roles for node in _find_by_role(role, nodes)]
@@ -119,7 +119,7 @@ def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
         roles = list_roles(nodes)
         hint = suggest_names(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
         if any(node.id == role or node.has_name(role) for node in nodes):
-            hint = f"that is a node; give `node={role}`"
+            hint = f"that name is a node; use `node={role}`"
         raise UnknownNodeError(f"no node has the role {role!r}", hint=hint)
     return matches
 
@@ -129,11 +129,12 @@ class Inventory:
     """The nodes that have been uploaded to ConfigDB.
 
     Attributes:
-        nodes: The nodes that exist, ordered by ID.
+        nodes: The existing nodes, ordered by ID.
         data_sources: The ``data_sources`` setting of the last sync.
-        vacant_levels: Levels that exist in ConfigDB but contain none of ``nodes``. They may still hold raw overrides.
-        missing_ids: The nodes that the last sync of all nodes did not find. They may be removed, or just powered off.
-        removed_nodes: The nodes that no longer exist, but have not been forgotten. Only a name selects one.
+        vacant_levels: ConfigDB levels that do not belong to an existing node. They may still hold raw overrides.
+        missing_ids: The nodes that the last full sync did not find. They may have been removed or just powered off.
+        removed_nodes: Nodes that no longer exist, but whose data has not been deleted with ``node forget``. They can
+            only be selected by name.
     """
 
     addresses: Addresses
@@ -150,11 +151,11 @@ class Inventory:
 
     @property
     def stored_nodes(self) -> tuple[Node, ...]:
-        """All nodes that ConfigDB has data of, including the removed ones."""
+        """All nodes with data in ConfigDB, including removed nodes."""
         return (*self.nodes, *self.removed_nodes)
 
-    def set_aside(self, removed_ids: Collection[str]) -> Inventory:
-        """Return the inventory in which these nodes no longer exist. See ``store.removed_nodes``."""
+    def mark_as_removed(self, removed_ids: Collection[str]) -> Inventory:
+        """Return a copy of the inventory with the given nodes marked as removed. See ``store.removed_nodes``."""
         removed_nodes = tuple(node for node in self.nodes if node.id in removed_ids)
         return replace(
             self,
@@ -165,13 +166,16 @@ class Inventory:
         )
 
     def with_removed_nodes(self) -> Inventory:
-        """Return the inventory in which the removed nodes are among ``nodes`` again."""
+        """Return a copy of the inventory in which ``nodes`` also includes the removed nodes."""
         removed_levels = {node.levels for node in self.removed_nodes}
         vacant_levels = tuple(path for path in self.vacant_levels if path not in removed_levels)
         return replace(self, nodes=self.stored_nodes, vacant_levels=vacant_levels, removed_nodes=())
 
     def resolve(self, name: str) -> Node:
-        """Return the node with this name, or else a removed one that had it; see ``resolve_node``."""
+        """Return the node with this name, searching existing nodes first and then removed nodes.
+
+        See ``resolve_node``.
+        """
         try:
             return resolve_node(name, self.nodes)
         except UnknownNodeError:
@@ -200,7 +204,7 @@ class Inventory:
             raise
 
     def find_by_role(self, role: str) -> list[Node]:
-        """Return the nodes that have a role. Raises ``UnknownNodeError`` with close matches if none has."""
+        """Return the nodes with a role. If there are none, raise ``UnknownNodeError`` and suggest similar roles."""
         return _find_by_role(role, self.nodes)
 
     def select(self, names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
@@ -211,8 +215,8 @@ class Inventory:
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
         """Resolve the node name in a level path such as ``(("nodes", "<FQDN>"),)``, and add omitted outer levels.
 
-        With ``allow_new``, the path may name a node that has not been synced yet. Raises ``SettingsError`` if the node
-        is unknown, or if an outer level contradicts the node's.
+        If ``allow_new`` is true, the path may refer to a node that has not been synced yet. Raises ``SettingsError`` if
+        the node is unknown, or does not belong to an outer level that the path specifies.
         """
         name = dict(levels).get(self.addresses.node_level)
         if name is None:

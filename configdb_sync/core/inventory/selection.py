@@ -1,4 +1,4 @@
-"""The arguments ``node`` and ``role``, which select nodes (U25)."""
+"""Parse the ``node`` and ``role`` arguments, which select nodes (U25)."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.errors import SettingsError
 
 Names: TypeAlias = str | int | Iterable[str | int]
-"""One or more roles, or nodes by ID, ``node-<ID>``, FQDN, host name or name in the Fuel UI."""
+"""One or more roles or nodes. A node is specified by ID, ``node-<ID>``, FQDN, host name or its name in the Fuel UI."""
 
 
 def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
-    """Return the names without duplicates, or () for None. ``kind`` is ``node``, ``role`` or ``task``.
+    """Return the names without duplicates, or an empty tuple if ``names`` is None.
 
-    Raises ``SettingsError`` for an invalid name, and for an empty list, which must never mean all nodes.
+    ``kind`` is ``node``, ``role`` or ``task``, and is used in error messages. Raises ``SettingsError`` for an invalid
+    name. An empty list is also rejected, so that it cannot accidentally select all nodes.
     """
     if names is None:
         return ()

@@ -1,7 +1,7 @@
-"""Store the inventory in ConfigDB, so that names resolve on any master without reading each node's values.
+"""Store the node inventory in ConfigDB, so that any master can resolve names without reading every node's values.
 
-The index is one key of the environment's bookkeeping. It is only a cache: nodes that it lacks are identified by their
-base documents.
+The node index is stored under one key of the environment's bookkeeping document, where configdb-sync keeps its own
+data. The index is only a cache. A node that is not indexed is identified from its uploaded values.
 """
 
 from __future__ import annotations
@@ -82,9 +82,10 @@ def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) 
 def add_to_index(
     bookkeeping: Document, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
 ) -> dict[str, Json]:
-    """Return an environment's bookkeeping with these nodes added to the index, or updated in it.
+    """Return a copy of the environment's bookkeeping document with the nodes added to or updated in its index.
 
-    Indexed nodes that are not in ``existing_ids`` are marked as missing. If it is None, the marks do not change.
+    Indexed nodes that are not in ``existing_ids`` are marked as missing. If ``existing_ids`` is None, the other nodes
+    keep their current status.
     """
     index = _merge_nodes_into_index(_parse_index(bookkeeping), nodes, existing_ids)
     return _replace_index(bookkeeping, replace(index, data_sources=tuple(data_sources)))
@@ -101,7 +102,7 @@ def find_missing_ids(bookkeeping: Document, nodes: Collection[Node], existing_id
 
 
 def _merge_nodes_into_index(index: _Index, nodes: Collection[Node], existing_ids: Collection[str] | None) -> _Index:
-    """Return the index with ``nodes`` replacing those with the same ID or level. See ``add_to_index``."""
+    """Return the index with ``nodes`` added, replacing any entries with the same ID or level. See ``add_to_index``."""
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
     other_nodes = [node for node in index.nodes if node.id not in node_ids and node.levels[-1:] not in node_levels]
     missing_ids = tuple(
@@ -159,8 +160,8 @@ def _list_level_paths(
         for level_name in environment.levels:
             level_values = client.list_level_values(environment.id, level_name)
             paths += [(*parent_path, (level_name, value)) for value in level_values]
-            # A document belongs to its innermost level, so any value of an outer level leads to it. The embedded server
-            # lists only the values that directly hold documents, so the list may be empty.
+            # Only the innermost level identifies a document, so any value works for an outer level. The embedded server
+            # lists only level values that hold documents directly, so the list may be empty.
             parent_path = (
                 *parent_path,
                 (level_name, level_values[0] if level_values else addresses.constant_levels.get(level_name, "any")),

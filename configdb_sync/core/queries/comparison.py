@@ -1,4 +1,7 @@
-"""Compare the settings of nodes or environments (U26). No I/O."""
+"""Compare the settings of nodes or environments (U26).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ class ValueGroup:
 
 @dataclass(frozen=True)
 class Difference:
-    """The values of a key on a set of nodes, the smallest group first."""
+    """The values of one key on a set of nodes. Nodes are grouped by value, and the smallest group comes first."""
 
     data_source: str
     path: KeyPath
@@ -45,7 +48,10 @@ def group_by_value(node_values: Iterable[tuple[str, JsonOrAbsent]]) -> tuple[Val
 
 
 def compare_key(nodes: Mapping[str, NodeDocuments], path: KeyPath) -> list[Difference]:
-    """Return a key's values in each data source that has it on any node, even if all values are equal."""
+    """Return the values of a key on the nodes, even if they are all equal.
+
+    The result has one entry for each data source that contains the key on at least one node.
+    """
     differences = []
     for source in _list_data_sources(nodes):
         values = {node_id: _get_value(documents.get(source), path) for node_id, documents in nodes.items()}
@@ -66,9 +72,13 @@ def compare_nodes(nodes: Mapping[str, NodeDocuments]) -> list[Difference]:
 def compare_environments(
     first_nodes: Mapping[str, NodeDocuments], second_nodes: Mapping[str, NodeDocuments]
 ) -> list[tuple[Difference, Difference]]:
-    """Return the keys whose sets of values differ between two environments, with their values in each.
+    """Return the keys whose values differ between two environments.
 
-    Nodes are not paired, and the number of nodes that have a value is ignored.
+    For each key, the set of values in the first environment is compared with the set in the second. It does not matter
+    which nodes, or how many, have each value.
+
+    Returns:
+        One pair for each differing key: its values in the first environment, and its values in the second.
     """
     differences = []
     first_leaves, second_leaves = _collect_leaves(first_nodes), _collect_leaves(second_nodes)
@@ -85,12 +95,15 @@ def compare_environments(
 
 
 def has_mixed_layouts(*environments: Mapping[str, NodeDocuments]) -> bool:
-    """Return whether some nodes have the base data source of Fuel 9, and others those of Fuel 10."""
+    """Return whether the nodes mix Fuel 9's layout (``astute``) with Fuel 10's (``cluster`` and ``node``)."""
     return len({"astute" in documents for nodes in environments for documents in nodes.values()}) > 1
 
 
 def convert_to_fuel9_layout(nodes: Mapping[str, NodeDocuments]) -> dict[str, NodeDocuments]:
-    """Merge each Fuel 10 node's ``node`` over its ``cluster``, which gives what Fuel 9 keeps in ``astute``."""
+    """Merge the ``cluster`` and ``node`` data sources of each Fuel 10 node into Fuel 9's single ``astute``.
+
+    Values from ``node`` take precedence. Fuel 9 nodes are returned unchanged.
+    """
 
     def convert_node(documents: NodeDocuments) -> NodeDocuments:
         if "astute" in documents:
@@ -103,7 +116,10 @@ def convert_to_fuel9_layout(nodes: Mapping[str, NodeDocuments]) -> dict[str, Nod
 
 
 def _merge_recursively(upper: Document, lower: Document) -> Document:
-    """Merge mappings recursively. Unlike in Hiera's deep merge, any other value of ``upper`` wins unchanged."""
+    """Merge two mappings recursively, giving precedence to ``upper``.
+
+    Unlike in Hiera's deep merge, lists are replaced rather than combined.
+    """
     document = dict(lower)
     for key, value in upper.items():
         are_mappings = isinstance(value, Mapping) and isinstance(lower.get(key), Mapping)
@@ -124,7 +140,7 @@ def _find_differences(
     if path[:1] == (CONFIGURATION_KEY,) and all(
         value is ABSENT or (value and isinstance(value, Mapping)) for value in values_by_node_id.values()
     ):
-        # Name each service option, even if some nodes have none.
+        # Treat a missing mapping as empty, so that each service option is reported separately.
         values_by_node_id = {node_id: {} if value is ABSENT else value for node_id, value in values_by_node_id.items()}
     if not all(isinstance(value, Mapping) for value in values_by_node_id.values()):
         yield Difference(source, path, group_by_value(values_by_node_id.items()))
@@ -136,7 +152,7 @@ def _find_differences(
 
 
 def _collect_leaves(nodes: Mapping[str, NodeDocuments]) -> dict[tuple[str, KeyPath], dict[str, Json]]:
-    """Return the value on each node, by data source and key."""
+    """Flatten the nodes' documents into ``{(data source, key path): {node ID: value}}``."""
     leaves: dict[tuple[str, KeyPath], dict[str, Json]] = defaultdict(dict)
     for node_id, documents in nodes.items():
         for source, document in documents.items():

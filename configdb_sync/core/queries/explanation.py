@@ -1,4 +1,7 @@
-"""Explain a lookup: list every document that has the key, in Hiera's order, with its effect on the result (U24)."""
+"""Explain a lookup by listing the documents that contain the key, and how each affects the result (U24).
+
+The documents are listed in the order in which Hiera searches them.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,10 @@ from configdb_sync.core.queries.key_readers import ExplainedReader, KeyReaders
 
 
 class LayerOutcome(StrEnum):
-    """The effect of a document on a lookup.
+    """The effect of a document on the result of a lookup.
 
-    A document is covered by a more specific one of the same data source, and hidden by an earlier data source.
+    ``COVERED`` means that a more specific document of the same data source takes precedence. ``HIDDEN`` means that
+    Hiera finds the key in another data source first.
     """
 
     WINS = "wins"
@@ -37,7 +41,10 @@ class LayerOutcome(StrEnum):
 
 
 class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A document that has the key's first segment. ``value`` is omitted if the document lacks the full key."""
+    """A document that contains the top-level key of a lookup, such as ``rabbit`` for ``rabbit.user``.
+
+    ``value`` is omitted if the document does not contain the full key.
+    """
 
     data_source: str
     level: str
@@ -47,7 +54,7 @@ class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The different result of another merge behavior, or the error with which it fails."""
+    """The outcome of the same lookup with another merge behavior: either a different result or an error."""
 
     merge: MergeStrategy
     exists: bool
@@ -56,10 +63,11 @@ class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ExplainedOption(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a node has for a service option: the masked value that its daemons read, or else the service's default.
+    """The value of a service option on a node, with secrets masked.
 
-    "path" is the file that wins, and "title" the name under which that has the option. "problem" says why the node or
-    its service could not be asked.
+    This is the value that the daemons read from their configuration files, or the service's default if no file sets the
+    option. "path" is the file that takes precedence, and "title" is the option name used in that file. "problem"
+    explains why the node or the service could not be queried.
     """
 
     node: str
@@ -73,12 +81,16 @@ class ExplainedOption(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
-    """The result of a lookup on one node, the documents that have the key, and its readers. Secrets are masked.
+    """The result of a lookup on one node, with the documents that contain the key and the tasks that read it.
 
-    The data source is null unless the value comes from exactly one. The readers are null without manifests.
-    "derived_readers" are further tasks that may read the keys that Fuel's globals task derives from this one.
-    "unevaluated" names what may give Hiera on the node another result. "unresolved_levels" depend on unknown
-    variables, whether or not that matters for this key. Without a hiera.yaml, Fuel's default order is assumed.
+    Secrets are masked.
+
+    - "data_source" is set only if the value comes from exactly one data source.
+    - "readers" is null if no Puppet manifests are available.
+    - "derived_readers" lists the tasks that may read the key indirectly, through keys computed by Fuel's globals task.
+    - "unevaluated" lists the reasons why Hiera on the node may return a different result.
+    - "unresolved_levels" lists all hierarchy levels that use unknown variables, even if they do not affect this key.
+    - "has_hiera_yaml" is false if the node's hiera.yaml is not available. Fuel's default order is then assumed.
     """
 
     node: str
@@ -100,7 +112,7 @@ class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     service: ExplainedOption | None = None
 
     def group_readers(self) -> dict[MergeStrategy, list[str]]:
-        """Return the tasks by merge behavior."""
+        """Return the tasks that may read the key, grouped by the merge behavior they use."""
         tasks_by_merge: dict[MergeStrategy, list[str]] = {}
         for reader in self.readers or ():
             tasks_by_merge.setdefault(reader.merge, []).append(reader.task)
@@ -108,9 +120,10 @@ class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
 
 
 def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> HieraResult:
-    """Look a key up on a node. Raises ``HieraLookupError``.
+    """Look up a key on a node.
 
-    A number is an index in a list and a key in a mapping, so that every key that ``find`` prints can be looked up.
+    A numeric path segment can be either a list index or a mapping key, so every key printed by ``find`` can be looked
+    up. Raises ``HieraLookupError`` if the lookup would fail in Hiera.
     """
     hiera_result = _look_up_block(settings, path[0], merge)
     block = {path[0]: hiera_result.value}
@@ -127,25 +140,25 @@ def _look_up_block(
 
 
 def is_same_result(first: HieraResult, second: HieraResult) -> bool:
-    """Return whether two lookups found the same value, or both none."""
+    """Return whether two lookups found the same value, or both found nothing."""
     return first.exists == second.exists and is_json_equal(first.value, second.value)
 
 
 def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, masker: Masker) -> Json:
-    """Return the masked value of a key that exists, including the secrets that are interpolated from other keys."""
+    """Return the value of an existing key with its secrets masked, including secrets interpolated from other keys."""
     block = _look_up_block(settings, path[0], merge).value
-    # Interpolation can put a secret's label next to it.
+    # Some secrets are recognized by a label next to them, and the label may appear only after interpolation.
     masker = masker.with_secrets_in([{path[0]: block}])
     try:
         masked_document = {path[0]: _look_up_block(settings, path[0], merge, masker.mask).value}
         return masker.mask(path, edits.get_value(masked_document, path))
     except (HieraLookupError, edits.NoSuchKeyError):
-        # The path, or an interpolated one, leads through a key that is itself a secret.
+        # The lookup needs a key whose name is itself a secret and has been masked. Mask the whole value instead.
         return masker.format_placeholder(edits.get_value({path[0]: block}, path))
 
 
 def list_unevaluated(settings: NodeSettings, hiera_result: HieraResult, merge: MergeStrategy) -> tuple[str, ...]:
-    """Return a clause for each part of the hierarchy that a lookup ignored, and that may change its result (U33)."""
+    """Describe the parts of the Hiera configuration that the lookup ignored but that may affect its result (U33)."""
     clauses = [
         gap.description
         for gap in settings.order.gaps
@@ -158,7 +171,10 @@ def list_unevaluated(settings: NodeSettings, hiera_result: HieraResult, merge: M
 
 
 def mask_variable_names(names: Collection[str], settings: NodeSettings, masker: Masker) -> tuple[str, ...]:
-    """Return the sorted names of variables. One that only a secret mentions, as in ``pa%{ss}word``, is masked."""
+    """Return the variable names in sorted order, masking any name that occurs only inside a secret.
+
+    For example, the password ``pa%{ss}word`` appears to use the variable ``ss``, whose name must not be shown.
+    """
     if not names:
         return ()
     visible_text = dumps([masker.mask((), dict(layer.document)) for layer in settings.layers])
@@ -178,9 +194,13 @@ def explain(
     key_readers: KeyReaders,
     masker: Masker,
 ) -> Explanation:
-    """Look a key up on a node and explain the result. Without a client, each layer is one of the node's files.
+    """Look up a key on a node and explain the result.
 
-    Raises ``HieraLookupError`` and ``ConfigDBError``.
+    If ``client`` is None, the explanation lists the node's files instead of ConfigDB documents.
+
+    Raises:
+        HieraLookupError: The lookup would fail in Hiera.
+        ConfigDBError: A document could not be read.
     """
     hiera_result = look_up(settings, path, merge)
     layers = _explain_layers(client, environment, settings, path, hiera_result.layers, merge=merge, masker=masker)
@@ -217,10 +237,10 @@ def _explain_layers(
     merge: MergeStrategy,
     masker: Masker,
 ) -> list[ExplainedLayer]:
-    """Return each document that has the top-level key, with its effect on the lookup, the highest priority first.
+    """Return the documents that contain the top-level key and their effect on the lookup, in order of priority.
 
-    Two choices are nested here. Hiera chooses among the data sources, or merges them. Within each data source,
-    ConfigDB chooses one document among the values and overrides of all levels.
+    Precedence applies twice. Hiera chooses one of the data sources, or merges them. Within each data source, ConfigDB
+    chooses one document among the values and overrides of all levels.
     """
     definitions = {} if client is None or environment is None else client.get_definitions(environment)
     is_merged = merge is not MergeStrategy.FIRST
@@ -244,7 +264,8 @@ def _explain_layers(
             if edits.has_key(document, path):
                 value = masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
             layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
-            # ConfigDB takes a top-level key from one document, so the later ones count for nothing, even in a merge.
+            # ConfigDB reads each top-level key from a single document. The remaining documents of this data source
+            # therefore have no effect, even in a merging lookup.
             if outcome is not LayerOutcome.HIDDEN:
                 outcome = LayerOutcome.COVERED
     return layers
@@ -253,7 +274,10 @@ def _explain_layers(
 def _try_other_merges(
     settings: NodeSettings, path: KeyPath, main_result: HieraResult, key_readers: KeyReaders, masker: Masker
 ) -> tuple[list[OtherResult], list[str]]:
-    """Return the readers' results that differ from ``main_result``, and what their lookups did not evaluate."""
+    """Repeat the lookup with each merge behavior that the key's readers use.
+
+    Return the results that differ from ``main_result``, and descriptions of anything the lookups could not evaluate.
+    """
     other_results: list[OtherResult] = []
     clauses: list[str] = []
     for merge, type_error in key_readers.errors_by_merge.items():

@@ -1,4 +1,7 @@
-"""The tasks that may read a key on a node, and how their lookups merge (U33). No I/O."""
+"""Determine which tasks may read a key on a node, and which merge behavior each task uses (U33).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from configdb_sync.core.readers.model import LookupType, ReaderMap
 
 
 class ExplainedReader(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A task that may read the key, and the merge behavior that its type of lookup has on this node."""
+    """A task that may read the key, with its lookup type and the resulting merge behavior on this node."""
 
     task: str
     lookup_type: LookupType
@@ -25,13 +28,13 @@ class ExplainedReader(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True)
 class KeyReaders:
-    """The readers of a key on one node.
+    """The tasks that may read a key on one node.
 
     Attributes:
-        readers: None if they are unknown.
-        unscanned: The places where readers may have been missed.
-        errors_by_merge: The merge behaviors to show, each with the reason why it fails for the readers, or None.
-        derived_readers: The other tasks that may read what ``globals`` derives from the key.
+        readers: The tasks that look up the key directly, or None if no manifests were scanned.
+        unscanned: The code that could not be scanned, and may contain more readers.
+        errors_by_merge: Maps each relevant merge behavior to the error that it causes, or to None if it works.
+        derived_readers: The tasks that may read the key indirectly, through keys computed by the ``globals`` task.
         assumed_merge: The merge behavior to use if no reader is known.
     """
 
@@ -44,10 +47,14 @@ class KeyReaders:
 
     @property
     def default_merge(self) -> MergeStrategy:
-        """The merge behavior of the readers if they agree and it works, and otherwise first match."""
+        """The merge behavior to use when the caller does not specify one.
+
+        This is the behavior that the readers use. If they use different behaviors, or if their lookup would fail, it is
+        a first-match lookup.
+        """
         if not (readers := self.readers):
             return self.assumed_merge
-        # The globals task does not see its own file, so its result is not the node's.
+        # Prefer the other readers. The globals task does not read globals.yaml, so its result is not representative.
         merges = {reader.merge for reader in readers if reader.task != GLOBALS_TASK} or {
             reader.merge for reader in readers
         }
@@ -56,9 +63,12 @@ class KeyReaders:
 
 
 def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: KeyPath) -> KeyReaders:
-    """Return the readers of a key on a node. If none is known, first match and deep merge are both plausible."""
+    """Return the tasks that may read a key on a node.
+
+    If no such task is known, the result lists both first match and deep merge as possible merge behaviors.
+    """
     plausible_merges: dict[MergeStrategy, str | None] = {MergeStrategy.FIRST: None, MergeStrategy.DEEP: None}
-    # All of Fuel's tasks merge the options of services.
+    # All Fuel tasks read service options with a merging lookup.
     assumed_merge = settings.hierarchy.hash_merge if key[0] == CONFIGURATION_KEY else MergeStrategy.FIRST
     if reader_map is None:
         return KeyReaders(None, (), key[0] in DERIVED_KEYS, plausible_merges, assumed_merge=assumed_merge)
@@ -85,7 +95,10 @@ def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: 
 
 
 def _find_type_error(settings: NodeSettings, key: str, lookup_type: LookupType) -> str | None:
-    """Return why ``hiera_hash`` or ``hiera_array`` fails, or None. They accept fewer types than ``lookup`` does."""
+    """Return the error that ``hiera_hash`` or ``hiera_array`` would report for a key, or None.
+
+    These functions accept fewer value types than ``lookup`` does.
+    """
     if lookup_type is LookupType.FIRST:
         return None
     types, type_name = (dict, "mapping") if lookup_type is LookupType.HASH else (list | str, "list or string")

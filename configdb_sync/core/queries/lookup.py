@@ -1,4 +1,4 @@
-"""Look a key up on several nodes, as Puppet would on each (U24)."""
+"""Look up a key on one or more nodes in the same way as Puppet (U24)."""
 
 from __future__ import annotations
 
@@ -36,14 +36,18 @@ def look_up(
     reader_map: ReaderMap | None,
     explain: bool,
 ) -> tuple[LookupResult, Masker]:
-    """Return the result on ``nodes`` and its masker. Raises ``SettingsError`` if they disagree, or Hiera would fail.
+    """Look up a key on ``nodes``, and return the result together with the masker that hides its secrets.
 
-    ``stored`` is where the nodes come from, or None if they were read from files. Only in that case is ``open_client``
-    called, to learn which values are secret. Without ``merge``, that of the key's readers is used.
+    ``stored`` is the ConfigDB selection that the nodes were read from. It is None if they were read from files, in
+    which case ``open_client`` is called to find out which values are secret. ``merge`` defaults to the merge behavior
+    of the tasks that read the key.
+
+    Raises:
+        SettingsError: The nodes have different values, or the lookup would fail in Hiera.
     """
     client, environment = (stored.client, stored.environment) if stored else (None, None)
     file_warnings = (stored.file_warning,) if stored and stored.file_warning else ()
-    # The nodes must agree on the value, so the first one stands for all in the masking and the explanation.
+    # All nodes must have the same value, so the first node is sufficient for the masking and the explanation.
     first_node = next(nodes)
     key_readers = find_key_readers(reader_map, first_node, key)
     merge = merge or key_readers.default_merge
@@ -76,7 +80,7 @@ def _load_node_masker(
     *,
     explain: bool,
 ) -> tuple[Masker, list[str]]:
-    """Return the masker for a lookup on a node, and notes about it."""
+    """Return the masker for a lookup on a node, and any notes about the masking to show to the user."""
     if masker.show_secrets:
         return masker, []
     try:
@@ -87,8 +91,8 @@ def _load_node_masker(
     except ConfigDBSyncError as error:
         if explain:
             raise
-        # The real value is still available, and is needed most when ConfigDB is down or damaged.
-        note = f"All values are masked, because it is unknown which are secret: {error.message}"
+        # Do not fail: callers can still use the unmasked value, which they need most when ConfigDB is unavailable.
+        note = f"All values are masked, because the secrets cannot be identified: {error.message}"
         return masker.with_secrets(keys=[()]), [note]
     return masker.with_secrets_in(node.documents.values()), []
 
@@ -96,7 +100,7 @@ def _load_node_masker(
 def _look_up_on_nodes(
     first_node: NodeSettings, other_nodes: Iterable[NodeSettings], key: KeyPath, merge: MergeStrategy
 ) -> tuple[LookupResult, frozenset[str]]:
-    """Return the result that all nodes share, and the variables that are unknown on the first."""
+    """Return the result that all nodes share, and the variables that could not be resolved on the first node."""
     first_lookup = explanation.look_up(first_node, key, merge)
     node_ids = [first_node.node]
     unevaluated = dict.fromkeys(explanation.list_unevaluated(first_node, first_lookup, merge))
@@ -105,7 +109,7 @@ def _look_up_on_nodes(
         if not explanation.is_same_result(lookup, first_lookup):
             raise SettingsError(
                 f"nodes {first_node.node} and {node.node} read different values for {format_key(key)}",
-                hint=f"name one node, or see all values with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
+                hint=f"select one node, or compare them with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
             )
         node_ids.append(node.node)
         unevaluated |= dict.fromkeys(explanation.list_unevaluated(node, lookup, merge))
@@ -126,7 +130,10 @@ def _mention_unknown_variables(lookup: LookupResult, masked_names: Iterable[str]
 def _add_explanation(
     lookup: LookupResult, details: explanation.Explanation, file_warnings: Iterable[str]
 ) -> LookupResult:
-    """Return the result with its explanation. Each can be printed alone, so both say what was not evaluated."""
+    """Attach the explanation to the result.
+
+    The two can be printed separately, so both include the warnings about an incomplete evaluation.
+    """
     details = msgspec.structs.replace(details, unevaluated=(*details.unevaluated, *file_warnings))
     unevaluated = tuple(dict.fromkeys([*lookup.unevaluated, *details.unevaluated]))
     return replace(lookup, explanation=details, unevaluated=unevaluated)
@@ -147,4 +154,4 @@ def read_hierarchy(path: Path) -> hierarchy.Hierarchy:
         return hierarchy.parse(path.read_bytes())
     except (OSError, DocumentError) as error:
         reason = error.strerror if isinstance(error, OSError) else error.message
-        raise SettingsError(f"cannot use {path}: {reason}", hint="give a node's hiera.yaml") from None
+        raise SettingsError(f"cannot use {path}: {reason}", hint="specify the path of a node's hiera.yaml") from None

@@ -1,4 +1,4 @@
-"""Read the settings of nodes from ConfigDB or from their files, in the order of their Hiera hierarchies (U24)."""
+"""Read node settings from ConfigDB or from Hiera files, and order them by the node's Hiera hierarchy (U24)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def read_node_settings(
 ) -> Iterator[tuple[str, NodeSettings | NodeError]]:
     """Yield each node's ID with its settings, or with the error that prevents reading them.
 
-    ``node_levels`` has the level path by node ID. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
+    ``node_levels`` maps node IDs to level paths. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
     bookkeeping_definition = definitions.get(BOOKKEEPING_DATA_SOURCE)
@@ -67,9 +67,10 @@ def build_settings_from_files(
     reader: HieraReader,
     custom_hierarchy: hierarchy.Hierarchy | None,
 ) -> NodeSettings:
-    """Return a node's settings according to its files. ``custom_hierarchy`` replaces the node's own.
+    """Build a node's settings from its Hiera files.
 
-    Raises ``DocumentError``.
+    If ``custom_hierarchy`` is given, it is used instead of the node's ``hiera.yaml``. Raises ``DocumentError`` if a
+    data file cannot be parsed.
     """
     node_hierarchy = custom_hierarchy or hierarchy.UNKNOWN_HIERARCHY
     if snapshot.hiera_yaml is not None and custom_hierarchy is None:

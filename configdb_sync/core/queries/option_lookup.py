@@ -1,4 +1,7 @@
-"""Complete the lookup of a service option with what the nodes have (U38). No I/O."""
+"""Extend the lookup of a service option with the option's actual value on the nodes (U38, U40).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,12 @@ from configdb_sync.fuel.nodes.option_facts import OptionFacts
 def add_option_facts(
     lookup: LookupResult, key: KeyPath, facts_by_node: Mapping[str, OptionFacts], masker: Masker
 ) -> LookupResult:
-    """Return a lookup that explains the option, and has the nodes' value. Hiera's stands if no node has told another.
+    """Return a copy of ``lookup`` with the option value and description that the nodes reported.
 
-    Raises ``SettingsError`` if that value differs between the nodes.
+    The value from Hiera is kept unless a node reported a different value.
+
+    Raises:
+        SettingsError: The nodes have different values for the option.
     """
     known_facts = {node_id: facts for node_id, facts in facts_by_node.items() if facts.origin != "unknown"}
     node_id, facts = next(iter((known_facts or facts_by_node).items()))
@@ -55,15 +61,15 @@ def add_option_facts(
         texts = format_option_texts(lookup.value)
         if all(other.value is ABSENT or format_option_texts(other.value) == texts for other in known_facts.values()):
             return lookup
-        notes.append("This is what the node has. Hiera has another value, which `--merge deep` shows.")
+        notes.append("This is the value on the node. Hiera has a different value; use `--merge deep` to see it.")
     if other_ids := [other_id for other_id, other in known_facts.items() if other.value != facts.value]:
         raise SettingsError(
-            f"nodes {node_id} and {other_ids[0]} have different values for {format_key(key)}", hint="name one node"
+            f"nodes {node_id} and {other_ids[0]} have different values for {format_key(key)}", hint="select one node"
         )
     if facts.value is ABSENT:
         return replace(lookup, error=_build_error(key, node_id, facts))
-    if silent_ids := [other_id for other_id in facts_by_node if other_id not in known_facts]:
-        notes.append(f"node {format_names(silent_ids)} is skipped: {facts_by_node[silent_ids[0]].problem}")
+    if skipped_ids := [other_id for other_id in facts_by_node if other_id not in known_facts]:
+        notes.append(f"node {format_names(skipped_ids)} is skipped: {facts_by_node[skipped_ids[0]].problem}")
     return replace(
         lookup,
         _value=facts.value,
@@ -76,13 +82,16 @@ def add_option_facts(
 
 
 def _describe_readers(key: KeyPath, facts: OptionFacts, masker: Masker) -> Iterator[str]:
-    """Yield which daemons take an option from another file than the named one, or may not have read it yet (U40)."""
+    """Yield notes about daemons that may not be using the value in the requested configuration file.
+
+    A daemon may read the option from a different file, or the file may have changed since the daemon started.
+    """
     names_by_note = defaultdict(list)
     for reader in facts.readers:
         winner = next(iter(facts.list_lines(reader)), None)
         if winner and facts.file and winner.path != facts.file.own.path:
             value = format_value(mask_option_value(key, facts.find_value(reader), facts, masker))
-            names_by_note[f"{value} from {winner.path} is what counts for"].append(reader.name)
+            names_by_note[f"{value} from {winner.path} takes precedence for"].append(reader.name)
         if winner and winner.path in reader.changed_paths:
             names_by_note[f"{winner.path} has changed since the start of"].append(reader.name)
     for note, names in names_by_note.items():
@@ -92,10 +101,10 @@ def _describe_readers(key: KeyPath, facts: OptionFacts, masker: Masker) -> Itera
 def _build_error(key: KeyPath, node_id: str, facts: OptionFacts) -> MissingKeyError:
     if facts.problem:
         return MissingKeyError(
-            f"{format_key(key)} is not overridden, and node {node_id} cannot tell its value: {facts.problem}",
+            f"{format_key(key)} is not overridden, and its value cannot be read from node {node_id}: {facts.problem}",
             hint="run this on the Fuel master, for a node that is online and has the service",
         )
     hint = "check the section and the name"
     if title := facts.description.suggestion:
         hint = sanitize_line(f"did you mean {format_key((*key[:2], title, 'value'))}?")
-    return MissingKeyError(f"node {node_id} has neither a line nor a known default for {format_key(key)}", hint=hint)
+    return MissingKeyError(f"{format_key(key)} is not set on node {node_id} and has no known default", hint=hint)

@@ -1,4 +1,4 @@
-"""What ``lookup``, ``find`` and ``compare`` return (U24, U26)."""
+"""The result types of ``lookup``, ``find`` and ``compare`` (U24, U26)."""
 
 from __future__ import annotations
 
@@ -25,17 +25,18 @@ class MissingKeyError(SettingsError):
 
 @dataclass(frozen=True)
 class LookupResult(NoTruthValue):
-    """What Puppet reads for a key.
+    """The result of looking up a key as Puppet would.
 
-    The result is not the value. Using it as a condition, or comparing it with a value, raises ``TypeError`` (F11).
+    Use the ``value`` attribute to get the value. Using the result itself as a condition, or comparing it with a value,
+    raises ``TypeError`` (F11).
 
     Attributes:
         node_ids: The selected nodes, which all have the same value.
-        explanation: If requested, the documents of the first node that have the key.
-        unevaluated: What was not evaluated, and may give Hiera on one of the nodes another result.
-        notes: Other remarks, such as the nodes that are missing or were skipped.
+        explanation: The documents that contain the key on the first node. It is None unless it was requested.
+        unevaluated: The reasons why Hiera on one of the nodes may return a different result.
+        notes: Other remarks, for example about missing or skipped nodes.
         error: Set if the key does not exist.
-        display_value: The value to print. Its secrets are masked, unless the lookup was made with ``show_secrets``.
+        display_value: The value to print. Secrets are masked, unless the lookup was made with ``show_secrets``.
     """
 
     _truth_hint = "`value` or `exists`"
@@ -85,7 +86,7 @@ class LookupResult(NoTruthValue):
 
 @dataclass(frozen=True)
 class SearchResult(NoTruthValue, Generic[MatchT]):
-    """The matching keys, with secrets masked. ``notes`` name the nodes that are missing or were skipped."""
+    """The keys that match a search, with secrets masked. ``notes`` reports any missing or skipped nodes."""
 
     _truth_hint = "`matches`"
 
@@ -113,12 +114,13 @@ class KeyCounts(NamedTuple):
 
 @dataclass(frozen=True)
 class Comparison(NoTruthValue):
-    """How nodes or environments differ, with secrets masked.
+    """The differences between nodes or between environments, with secrets masked.
 
     Attributes:
-        keys: For each reported key, its values in each of ``environment_ids``.
+        keys: One tuple for each reported key. The tuple contains one ``Difference`` per environment, in the order of
+            ``environment_ids``.
         node_count: The number of nodes that were compared.
-        notes: The nodes that are missing or were skipped, and how different layouts were compared.
+        notes: Remarks about missing or skipped nodes, and about mixed Fuel 9 and Fuel 10 file layouts.
         key: The key that the comparison was restricted to, if any.
     """
 
@@ -132,13 +134,18 @@ class Comparison(NoTruthValue):
 
     @property
     def has_differences(self) -> bool:
-        """Whether any key differs. ``keys`` may also hold a key that was requested by name and is equal everywhere."""
+        """Whether any key differs.
+
+        Use this instead of testing ``keys``, which can include an explicitly requested key even if its values are
+        equal.
+        """
         return any(len(differences) > 1 or len(differences[0].groups) > 1 for differences in self.keys)
 
     def count_by_block(self) -> dict[tuple[str, KeyPath], KeyCounts]:
-        """Count the differences in each block, starting with the block that has the most.
+        """Count the differences in each block, and sort the blocks by descending count.
 
-        A block is a data source with a top-level key or, if ``key`` is set, with a direct subkey of it.
+        The result is indexed by data source and top-level key. If the comparison was restricted to ``key``, its direct
+        subkeys are used instead of top-level keys.
         """
         depth = len(self.key or ()) + 1
         keys_by_block = defaultdict(list)

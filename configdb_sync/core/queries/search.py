@@ -1,4 +1,7 @@
-"""Find keys and values in the settings of nodes (U26). No I/O."""
+"""Search node settings for keys and values (U26).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +24,12 @@ from configdb_sync.core.queries.comparison import group_by_value
 
 @dataclass(frozen=True)
 class Pattern:
-    """A search for keys and, optionally, values.
+    """A search pattern for keys and, optionally, values.
 
     Attributes:
-        parts: The segments of a glob for any part of a key, in which ``*`` matches dots too. Case is ignored.
-        value: A glob for the text of a value or, with ``exact``, the text itself.
-        json_value: ``value`` parsed as JSON, or ``ABSENT`` if it is not JSON.
+        parts: The segments of a case-insensitive glob that may match anywhere in a key. ``*`` also matches dots.
+        value: A glob that the value must match. If ``exact`` is true, it is compared literally.
+        json_value: ``value`` parsed as JSON, or ``ABSENT`` if it is not valid JSON.
     """
 
     parts: tuple[str, ...]
@@ -48,15 +51,19 @@ class Pattern:
 
     @cached_property
     def required_text(self) -> str:
-        """Text that the name of every matching key contains in lower case, unless it is a parameter of an option."""
+        """A lowercase substring that every matching key name must contain, used as a fast first filter.
+
+        The filter does not apply to the parameters of a service option, such as ``value``.
+        """
         *_, last_literal = re.split(r"[.*?\]]", self._glob.lower())
         return last_literal if self.value is None and last_literal.isascii() else ""
 
     def matches_key(self, path: KeyPath) -> bool:
-        """Return whether the pattern occurs in a key's dotted path, or in its form as a service option.
+        """Return whether the pattern occurs in a key's dotted path, or in its service option notation.
 
-        The value of a matching mapping shows everything in it. So unless a value is searched for, a key in it matches
-        only if the pattern reaches the key's own name: ``rabbit`` finds ``rabbit``, and ``rabbit.*`` its keys.
+        A matching mapping is displayed with all of its contents, so its subkeys need not be listed again. The match
+        must therefore extend into the last segment of the key: ``rabbit`` finds only ``rabbit``, and ``rabbit.*`` finds
+        its subkeys. This restriction does not apply when searching for a value.
         """
         is_option = _is_option_parameter(path)
         if is_option and self._anywhere.fullmatch(format_option_key(path) or ""):
@@ -64,12 +71,15 @@ class Pattern:
         text = ".".join(path)
         if not self._anywhere.fullmatch(text):
             return False
-        own_name = ".".join(path[-2:]) if is_option else path[-1]
-        ends = range(len(text), len(text) - max(len(own_name), 1), -1)
+        key_name = ".".join(path[-2:]) if is_option else path[-1]
+        ends = range(len(text), len(text) - max(len(key_name), 1), -1)
         return self.value is not None or any(self._at_end.fullmatch(text, 0, end) for end in ends)
 
     def matches_value(self, path: KeyPath, value: Json, masker: Masker) -> bool:
-        """Return whether a value matches. Globs never match a secret, which they could reveal letter by letter."""
+        """Return whether a value matches the pattern.
+
+        Wildcards never match a secret, because they could be used to guess it one character at a time.
+        """
         if self.value is None:
             return True
         if self.json_value is not ABSENT and is_json_equal(self.json_value, value):
@@ -82,25 +92,29 @@ class Pattern:
         return is_json_equal(masker.mask(path, value), value) and _compile_glob(self.value).fullmatch(text) is not None
 
     def repeats_option(self, path: KeyPath, value: Json) -> bool:
-        """Return whether a key adds nothing to an option's own row: the mapping around it, or that it is present."""
+        """Return whether listing this key would duplicate the search result for a service option.
+
+        This applies to the mapping that contains the option's parameters, and to the ``ensure: present`` parameter.
+        """
         if isinstance(value, dict):
             return bool(value) and all(_is_option_parameter((*path, name)) for name in value)
         return _is_option_parameter(path) and (path[-1], value) == ("ensure", "present") and "ensure" not in self._glob
 
     def probes_secret(self, masked_match: KeyMatch) -> bool:
-        """Return whether a match tells something about a secret: that its value, or a part of its key, was guessed."""
+        """Return whether a match confirms a guess about a secret value, or about a secret part of a key name."""
         if self.value is not None and contains_mask(masked_match.value):
             return True
         if not contains_mask(list(masked_match.path)):
             return False
-        # No pattern contains NUL, so only a wildcard can match it. Of these, only * matches whatever the secret is.
+        # Replace each secret with NUL, which only a wildcard can match. A match through * reveals nothing, whereas a
+        # match through ? or [...] depends on the secret.
         opaque_path = tuple("\0" if contains_mask(name) else name for name in masked_match.path)
         return "?" in self._glob or "[" in self._glob or not self.matches_key(opaque_path)
 
 
 @dataclass(frozen=True)
 class KeyMatch:
-    """A key with one of its values, and the nodes that have it."""
+    """A matching key, one of its values, and the nodes that have that value."""
 
     data_source: str
     path: KeyPath
@@ -109,17 +123,18 @@ class KeyMatch:
 
 
 def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: bool = False) -> Pattern:
-    """Return the pattern for a key whose segments may contain ``*``, ``?`` and ``[...]``.
+    """Parse a search pattern. ``key`` and ``value`` may contain the wildcards ``*``, ``?`` and ``[...]``.
 
-    With ``exact``, these characters are literal in ``value``. Raises ``SettingsError`` for a malformed key.
+    If ``exact`` is true, ``value`` is compared literally. Raises ``SettingsError`` if the key is malformed.
     """
     return Pattern(parse_key(key), value, ABSENT if value is None else _parse_json_or_absent(value), exact)
 
 
 class Search:
-    """Searches many documents for a pattern. Blocks that documents share are searched once.
+    """A thread-safe search for one pattern in many documents.
 
-    ``masker`` knows the secrets of all documents that have been searched. Thread-safe.
+    A block that several documents share is searched only once. ``masker`` collects the secrets of all documents
+    searched so far.
     """
 
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
@@ -129,7 +144,7 @@ class Search:
         self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
-        """Yield each matching key of a document with its value. A match does not include its subkeys."""
+        """Yield each matching key of a document with its value. Subkeys are yielded only if they match themselves."""
         with self._lock:
             self.masker = self.masker.with_secrets_in([document])
         for key, block in document.items():
@@ -150,7 +165,9 @@ class Search:
             if is_match and pattern.matches_value(path, value, self.masker):
                 yield path, value
                 if pattern.value is not None:
-                    continue  # The value [5] is also a glob for its own item.
+                    # Skip the children. Otherwise the pattern [5] would match both the list [5] and, as a glob, its
+                    # item.
+                    continue
             if type(value) is dict:
                 yield from self._find_matches_recursively(path, value.items())
             elif type(value) is list:

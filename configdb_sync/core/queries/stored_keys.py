@@ -1,4 +1,4 @@
-"""Search the stored documents of an environment, to show at which levels a key is a value or an override (U16)."""
+"""Search an environment's stored values and overrides, to show at which levels a key is set (U16)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ def find_stored_keys(
     *,
     parallel: int,
 ) -> list[StoredKey]:
-    """Return the matching keys in these data sources and levels, outermost first. Raises ``ConfigDBError``."""
+    """Return the matching keys in the given data sources and levels.
+
+    The entries for each key are ordered from the environment level down. Raises ``ConfigDBError``.
+    """
     matches_by_digest: dict[tuple[str, str], list[tuple[KeyPath, Json]]] = {}
 
     def search_document(levels: LevelPath, source: str, kind: str, digest: str | None) -> list[tuple[KeyPath, Json]]:

@@ -1,4 +1,4 @@
-"""Search and compare the settings that ConfigDB has for nodes (U26)."""
+"""Search and compare the node settings stored in ConfigDB (U26)."""
 
 from __future__ import annotations
 
@@ -29,10 +29,14 @@ from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
 
 @dataclass
 class StoredNodes:
-    """The selected nodes of an environment in ConfigDB. ``Environment`` documents the arguments of the queries.
+    """Queries on the settings that ConfigDB stores for a selection of nodes.
 
-    ``parallel`` is the number of threads that read. ``notes`` names the nodes that are missing or unusable.
-    ``file_warning`` is a clause about the files that are known to differ from ConfigDB, if there are any.
+    See ``Environment`` for the query arguments.
+
+    Attributes:
+        parallel: The number of threads that read from ConfigDB.
+        notes: Remarks about missing or unusable nodes.
+        file_warning: A warning about node files that are known to differ from ConfigDB, or None.
     """
 
     client: ConfigDBClient
@@ -47,7 +51,7 @@ class StoredNodes:
     file_warning: str | None = None
 
     def iter_settings(self) -> Iterator[NodeSettings]:
-        """Yield one node at a time: the settings of all nodes may not fit into memory."""
+        """Yield the settings of one node at a time, because the settings of all nodes may not fit in memory."""
         levels_by_node_id = {node.id: node.levels for node in self.nodes}
         is_empty, skipped_ids_by_reason = True, defaultdict(list)
         for node_id, settings in read_node_settings(
@@ -69,7 +73,7 @@ class StoredNodes:
             )
 
     def _iter_settings_and_note_gaps(self) -> Iterator[NodeSettings]:
-        """Like ``iter_settings``, and then note what else Hiera may read on these nodes."""
+        """Yield the settings of each node, then add notes about Hiera data that may be missing from ConfigDB."""
         node_ids_by_gap = defaultdict(list)
         for node in self.iter_settings():
             for description in dict.fromkeys(gap.description for gap in node.order.gaps if gap.data_source is None):
@@ -83,7 +87,10 @@ class StoredNodes:
             self.notes.append(f"The nodes may have other values: {self.file_warning}.")
 
     def _read_documents(self, key: KeyPath | None, base: Masker) -> tuple[dict[str, comparison.NodeDocuments], Masker]:
-        """Return the effective data by node ID, and a masker for it. With ``key``, keep only its top-level key."""
+        """Return the effective data by node ID, and a masker for its secrets.
+
+        If ``key`` is given, only the top-level block that contains the key is returned.
+        """
         documents_by_node: dict[str, comparison.NodeDocuments] = {}
         masker = self._load_masker(base)
         for node in self._iter_settings_and_note_gaps():
@@ -92,7 +99,10 @@ class StoredNodes:
         return documents_by_node, masker
 
     def _load_masker(self, base: Masker) -> Masker:
-        """Return the environment's masker. Raises ``DamagedRulesError``, since any value might be sensitive."""
+        """Return the environment's masker.
+
+        Raises ``DamagedRulesError`` if the rules cannot be read, because they may mark any value as sensitive.
+        """
         return load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes])
 
     def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:
@@ -111,7 +121,7 @@ class StoredNodes:
         if next(node_matches, None) is not None:
             raise SettingsError("too many keys match", hint="use a more specific key or value")
         if not matches and pattern.value is None:
-            # One node is enough to correct a spelling, and reading all of them again would double the time.
+            # One node is enough for spelling suggestions. Reading all nodes again would double the search time.
             sample = islice(self.iter_settings(), 1)
             documents = (search.masker.mask((), dict(layer.document)) for node in sample for layer in node.layers)
             if suggestions := suggest_keys(documents, pattern.parts):
@@ -119,7 +129,7 @@ class StoredNodes:
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
 
     def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:
-        """Return the matching keys at all levels, or at those that the selected nodes read."""
+        """Search the stored values and overrides. If nodes are selected, search only the levels that apply to them."""
         storage = OverrideStorage.open(self.client, self.environment.id)
         innermost_paths = [(), *(node.levels for node in self.nodes)]
         if self.selection.selects_all_nodes:
@@ -138,7 +148,7 @@ class StoredNodes:
     def compare_nodes(self, key: KeyPath | None) -> Comparison:
         """Compare the selected nodes with each other."""
         if key is None and len(self.nodes) == 1 and not self.selection.selects_all_nodes:
-            raise SettingsError(f"only node {self.nodes[0].id} is selected", hint="name at least two with `node`")
+            raise SettingsError(f"only node {self.nodes[0].id} is selected", hint="select at least two with `node`")
         node_documents, masker = self._read_documents(key, self.base_masker)
         differences = (
             comparison.compare_nodes(node_documents) if key is None else comparison.compare_key(node_documents, key)
@@ -161,7 +171,9 @@ class StoredNodes:
                 comparison.convert_to_fuel9_layout(env_documents[0]),
                 comparison.convert_to_fuel9_layout(env_documents[1]),
             )
-            notes.append("The layouts differ: Fuel 10's cluster and node are merged and shown as astute.")
+            notes.append(
+                "The layouts differ, so Fuel 10's data sources 'cluster' and 'node' are merged and shown as 'astute'."
+            )
         key_differences = tuple(
             tuple(_mask_difference(difference, masker) for difference in pair)
             for pair in comparison.compare_environments(*env_documents)
@@ -179,14 +191,14 @@ def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSett
     if suggestions:
         hint = f"did you mean {' or '.join(suggestions)}?"
     if format_key(key) in suggestions:
-        hint = "a file has it, but a higher one hides it; try `merge=deep`, or `explain`"
+        hint = "the key exists, but a higher-priority file hides it; try `merge=deep`, or `explain`"
     elif get_option_title(key) and not suggestions:
         hint = "Hiera has a service option only while it is overridden; read its value in the file on the node"
     return MissingKeyError(f"{message} {format_key(key)}", hint=hint)
 
 
 def load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level_paths: Sequence[LevelPath]) -> Masker:
-    """Return the masker for the documents at these levels, which knows the secrets at the first of them."""
+    """Return a masker for the documents at the given levels, preloaded with the secrets of the first level."""
     if base.show_secrets:
         return base
     storage = OverrideStorage.open(client, environment_id)
@@ -194,7 +206,10 @@ def load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level
 
 
 def _mask_matches(matches: Iterable[MatchT], pattern: Pattern, masker: Masker) -> tuple[MatchT, ...]:
-    """Return the masked matches. A value that turned out to be a secret after a glob had matched it is left out."""
+    """Return the matches with secrets masked.
+
+    A wildcard match is omitted if its value was identified as a secret later in the search.
+    """
     return tuple(
         replace(match, path=masker.mask_path(match.path), value=masker.mask(match.path, match.value))
         for match in matches

@@ -1,1 +1,1 @@
-"""Finds out from Puppet manifests which deployment tasks may read a key (U33)."""
+"""Scan Puppet manifests to find the *readers* of a key: the deployment tasks that may look it up (U33)."""

@@ -1,4 +1,7 @@
-"""Keeps the result of a scan until a manifest or a task changes. The file can be deleted at any time."""
+"""Cache the result of a manifest scan until a manifest or a task changes.
+
+The cache file can safely be deleted at any time.
+"""
 
 from __future__ import annotations
 
@@ -15,15 +18,18 @@ from configdb_sync.core.readers.tasks import TaskList
 
 _LOG = logging.getLogger(__name__)
 _VERSION = (4, __version__)
-"""Raise the number whenever the scan or the format changes. Unlike stored data, any other version is just replaced."""
+"""The cache version. Increment the number whenever the scan logic or the cache format changes.
+
+A cache file with a different version is replaced rather than migrated.
+"""
 
 
 class CachedScan(msgspec.Struct, frozen=True):
-    """A scan and its inputs.
+    """The result of a manifest scan, and the inputs it was computed from.
 
     Attributes:
-        nailgun_tasks: The tasks if they came from Nailgun, None if they came from task files.
-        stamps: Every file and directory that the scan used or looked for.
+        nailgun_tasks: The tasks received from Nailgun, or None if the tasks were read from task files.
+        stamps: The metadata of every file and directory that the scan read or looked for, used to detect changes.
     """
 
     reader_map: ReaderMap

@@ -1,4 +1,7 @@
-"""Reads untrusted module trees, and records what it has seen, so that any later change is noticed cheaply."""
+"""Read untrusted Puppet module directories.
+
+The metadata of every accessed path is recorded, so that later changes can be detected without rereading the files.
+"""
 
 from __future__ import annotations
 
@@ -18,26 +21,26 @@ NODE_MODULES = "/etc/puppet/modules"
 _MAX_FILE_BYTES = 1 << 20
 
 FileStamp: TypeAlias = tuple[int, int, int, int] | None
-"""A path's inode, size and times of change, or None if it does not exist."""
+"""A path's inode number, size, mtime and ctime, or None if the path does not exist."""
 
 
 class UnreadableFileError(Exception):
-    """A file cannot be scanned. The message names it, and never quotes it."""
+    """A file cannot be scanned. The message includes the file's path, but never its contents."""
 
 
 class ManifestLocations(msgspec.Struct, frozen=True):
-    """Where this machine has the files that tasks use on the nodes.
+    """The local directories that contain the manifests and scripts that tasks run on the nodes.
 
     Attributes:
-        modules: The release's modules directory.
-        plugins: The scripts directory of each installed plugin, by its path on the nodes.
+        modules: The Puppet modules directory of the Fuel release.
+        plugins: Maps each installed plugin's scripts directory on the nodes to the corresponding local directory.
     """
 
     modules: str
     plugins: dict[str, str] = {}
 
     def locate(self, node_path: str) -> str | None:
-        """Return the path on this machine for an absolute path on a node, or None if there is none."""
+        """Translate an absolute path on a node to a local path. Return None if it has no local equivalent."""
         path = posixpath.normpath(node_path)
         for node_directory, directory in {NODE_MODULES: self.modules, **self.plugins}.items():
             prefix = node_directory.rstrip("/")
@@ -47,10 +50,13 @@ class ManifestLocations(msgspec.Struct, frozen=True):
 
 
 class ManifestFiles:
-    """Access to files and directories. ``stamps`` has every path that was used, even if it does not exist.
+    """Reads files and directories, and records every path that it accesses.
 
-    ``problems`` names the directories that exist but could not be listed. Paths are strings, because a cached lookup
-    checks thousands of them.
+    Paths are plain strings for speed, because validating the cache checks thousands of them.
+
+    Attributes:
+        stamps: The metadata of every accessed path, including paths that do not exist.
+        problems: Error messages for directories that exist but could not be listed.
     """
 
     def __init__(self) -> None:
@@ -59,9 +65,9 @@ class ManifestFiles:
         self._listings: dict[str, dict[str, bool]] = {}
 
     def list_directory(self, path: str) -> Mapping[str, bool]:
-        """Return the sorted names in a directory, each with whether it is a directory itself rather than a link.
+        """Return the entries of a directory as a sorted ``{name: is_directory}`` mapping.
 
-        A directory that is missing or cannot be read is empty.
+        Symbolic links are not treated as directories. The result is empty if the directory is missing or unreadable.
         """
         if path not in self._listings:
             self._record(path)
@@ -77,7 +83,7 @@ class ManifestFiles:
         return self._listings[path]
 
     def has_entry(self, path: str) -> bool:
-        """Return whether the directory of ``path`` lists it."""
+        """Return whether ``path`` appears in the listing of its parent directory."""
         directory, _, name = path.rpartition("/")
         return name in self.list_directory(directory)
 
@@ -86,7 +92,7 @@ class ManifestFiles:
         self._record(path)
         shown_path = escape_name(path)
         try:
-            # Opening a device may have effects, and opening a FIFO would block.
+            # Opening a device may have side effects, and opening a FIFO would block.
             if not stat.S_ISREG(os.stat(path).st_mode):  # noqa: PTH116
                 raise UnreadableFileError(f"{shown_path} is not a regular file")
             with os.fdopen(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
@@ -101,13 +107,13 @@ class ManifestFiles:
         return content.decode("utf-8-sig", "replace")
 
     def _record(self, path: str) -> None:
-        # Before the content is read, so that a change during the scan makes the result stale.
+        # This must happen before the content is read, so that a change during the scan invalidates the cache.
         if path not in self.stamps:
             self.stamps[path] = read_stamp(path)
 
 
 def read_stamp(path: str) -> FileStamp:
-    """Return what changes whenever the file or directory at ``path`` does. Links are followed."""
+    """Return the metadata used to detect changes to a file or directory. Symbolic links are followed."""
     try:
         file_stat = os.stat(path)  # noqa: PTH116
     except (OSError, ValueError):

@@ -20,9 +20,10 @@ _NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
 def load_release(
     master: Master, environment_id: int, release: str | None, nailgun_tasks: TaskList | None, cache_file: Path | None
 ) -> ReaderMap | None:
-    """Return the readers in an environment's release and the plugins, or None if the master has no such manifests.
+    """Return the reader map for an environment's Fuel release and the installed plugins.
 
-    ``release`` and ``nailgun_tasks`` are None if Nailgun could not be asked. Those that it last gave are then used.
+    If Nailgun is unavailable, pass None for ``release`` and ``nailgun_tasks`` to use the cached values. The result is
+    None if the master does not have the release's manifests.
     """
     cached_scan = read_cache(cache_file) if cache_file else None
     if release is None and cached_scan is not None:
@@ -44,7 +45,11 @@ def load_release(
 
 
 def load_directory(directory: Path, origin: str, cache_file: Path | None) -> ReaderMap:
-    """Return the readers for the setting ``manifests`` from ``origin``. Raises ``SettingsError`` if it has no tasks."""
+    """Return the reader map for the directory specified by the ``manifests`` setting.
+
+    ``origin`` describes where the setting was configured, for use in error messages. Raises ``SettingsError`` if the
+    directory contains no tasks.
+    """
     cached_scan = read_cache(cache_file) if cache_file else None
     reader_map = _scan_if_changed(ManifestLocations(str(directory.absolute())), None, cached_scan, cache_file)
     if not reader_map.tasks:
@@ -62,10 +67,13 @@ def _scan_if_changed(
     cached_scan: CachedScan | None,
     cache_file: Path | None,
 ) -> ReaderMap:
-    """Return the cached readers if they are current, else scan. Without ``nailgun_tasks``, task files are read."""
+    """Return the cached reader map if it is up to date, and otherwise scan the manifests.
+
+    If ``nailgun_tasks`` is None, the tasks are read from the task files in the modules directory.
+    """
     if cached_scan is not None and cached_scan.is_current(locations, nailgun_tasks):
         return cached_scan.reader_map
-    # Deferred: it loads Pygments' lexers.
+    # Imported here to avoid loading the Pygments lexers unless a scan is needed.
     from configdb_sync.core.readers.scan import scan_tasks
 
     files = ManifestFiles()

@@ -1,7 +1,8 @@
-"""The map from keys to the tasks that may read them (U33).
+"""The reader map, which relates Hiera keys to the tasks that may read them (U33).
 
-A scan ignores conditions, and a task that reads a block may ignore a leaf of it. The map can therefore say "may read"
-and "no reader found", but no more.
+The map is approximate. The scan ignores conditions in the manifests, and a task that looks up a block may not use every
+key in it. The map can show that a task may read a key, or that no reader was found, but it cannot prove either that a
+key is used or that it is unused.
 """
 
 from __future__ import annotations
@@ -18,11 +19,14 @@ from configdb_sync.basics.hiera.keys import KeyPath
 ALL_ROLES = "*"
 
 _HOST_TYPES = frozenset({"hiera_config", "l23_stored_config", "vs_config"})
-"""Resource types that are named like a service's, but set up Hiera and the network."""
+"""Resource types whose names end in ``_config``, but that configure Hiera or the network instead of a service."""
 
 
 class LookupType(StrEnum):
-    """How a task asks for a key: with ``hiera`` or as a class parameter, ``hiera_hash``, or ``hiera_array``."""
+    """How a task looks up a key.
+
+    ``FIRST`` is a ``hiera`` call or a class parameter, ``HASH`` is ``hiera_hash``, and ``ARRAY`` is ``hiera_array``.
+    """
 
     FIRST = "first"
     HASH = "hash"
@@ -38,7 +42,10 @@ class Reader(msgspec.Struct, frozen=True, order=True):
 
 
 class Unscanned(msgspec.Struct, frozen=True):
-    """A place where readers may have been missed. ``task`` is None if whole tasks may be missing."""
+    """Code that could not be scanned, and may contain undetected lookups.
+
+    ``task`` is the affected task, or None if the task list itself may be incomplete.
+    """
 
     task: str | None
     reason: str
@@ -51,8 +58,9 @@ class HieraCall(msgspec.Struct, frozen=True, array_like=True):
     """A lookup in a manifest, a template or a Ruby function.
 
     Attributes:
-        sub_key: The only key that is used of the result, if that is known.
-        updates_only: The result only changes resources that the task has anyway, through ``override_resources``.
+        sub_key: The subkey that the code reads from the result, or None if it may read any subkey.
+        updates_only: Whether the result is only passed to ``override_resources``, to update resources that the task
+            already declares.
     """
 
     key: str
@@ -62,14 +70,15 @@ class HieraCall(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ScannedTask(msgspec.Struct, frozen=True):
-    """What a scan found for one task.
+    """The scan result for one task.
 
     Attributes:
-        roles: The roles and tags that it runs on: names, ``/patterns/`` or ``*``.
-        classes, missing_classes: The classes that it reaches, on disk and not.
-        resource_types: The types of the resources that it declares.
-        triggers: The keys of ``configuration`` that its condition names. None stands for all.
-        unscanned: The reasons why it may read more than was found.
+        roles: The roles and tags that the task runs on: names, ``/patterns/`` or ``*``.
+        classes: The classes that the task includes, directly or indirectly, and that were found on disk.
+        missing_classes: The included classes that were not found on disk.
+        resource_types: The resource types that the task declares.
+        triggers: The ``configuration`` subkeys that the task's condition refers to. None means all subkeys.
+        unscanned: The reasons why the scan may have missed some of the task's lookups.
     """
 
     id: str
@@ -87,16 +96,16 @@ class ScannedTask(msgspec.Struct, frozen=True):
 
 
 class ReaderMap(msgspec.Struct, frozen=True):
-    """The result of a scan.
+    """The result of a manifest scan: which tasks may read which keys.
 
-    The methods take a node's ``roles`` as Fuel writes them to the node (``Node.roles``): with its tags, and with
-    ``primary-`` where that applies. None stands for any node.
+    The ``roles`` argument of each method is a node's role list as Fuel writes it to the node (``Node.roles``),
+    including tags and any ``primary-`` prefixes. Pass None to include the tasks of all nodes.
 
     Attributes:
-        directory: The release's modules directory.
+        directory: The Puppet modules directory of the Fuel release.
         tasks: The tasks that can run on a node, ordered by ID.
-        class_parameters: The parameters of the classes that were found on disk.
-        problems: The reasons why whole tasks may be missing.
+        class_parameters: The parameter names of each class that was found on disk.
+        problems: The reasons why the task list may be incomplete.
     """
 
     directory: str
@@ -106,7 +115,7 @@ class ReaderMap(msgspec.Struct, frozen=True):
 
     @property
     def keys(self) -> frozenset[str]:
-        """The top-level keys that have a reader. The parameters of classes that are not on disk cannot be listed."""
+        """The top-level keys that any task may read, excluding parameters of classes that were not found on disk."""
         return frozenset(call.key for task in self.tasks for call in task.calls).union(
             f"{name}::{parameter}" for name, parameters in self.class_parameters.items() for parameter in parameters
         )
@@ -117,20 +126,20 @@ class ReaderMap(msgspec.Struct, frozen=True):
         return self.list_unscanned(None)
 
     def list_unscanned(self, roles: Collection[str] | None) -> tuple[Unscanned, ...]:
-        """Return what could not be scanned of a node's tasks."""
+        """Return the scan problems that affect a node with the given roles."""
         return (
             *(Unscanned(None, reason) for reason in self.problems),
             *(Unscanned(task.id, reason) for task in self.tasks if task.is_for(roles) for reason in task.unscanned),
         )
 
     def list_tasks(self, roles: Collection[str] | None) -> tuple[str, ...]:
-        """Return the sorted IDs of a node's tasks, whatever their conditions."""
+        """Return the sorted IDs of the tasks for the given roles. Task conditions are ignored."""
         return tuple(task.id for task in self.tasks if task.is_for(roles))
 
     def find_readers(self, key: KeyPath, roles: Collection[str] | None) -> tuple[Reader, ...]:
-        """Return the sorted direct readers of a key among a node's tasks, including ``globals``.
+        """Return the tasks that look up a key directly on a node with the given roles, in sorted order.
 
-        A task that looks the key up in several ways appears once for each.
+        The ``globals`` task is included. A task that uses several lookup types appears once for each type.
         """
         readers = {
             Reader(task.id, key[0], lookup_type)
@@ -151,34 +160,38 @@ class ReaderMap(msgspec.Struct, frozen=True):
             yield LookupType.FIRST
 
     def _is_class_parameter(self, task: ScannedTask, key: str) -> bool:
-        """Return whether Puppet may ask for ``key`` as ``<class>::<parameter>``."""
+        """Return whether Puppet may look up ``key`` automatically, as ``<class>::<parameter>``."""
         class_name, _, parameter = key.rpartition("::")
         if class_name in task.classes:
             return parameter in self.class_parameters.get(class_name, ())
-        # A class that is not on disk may have any parameter, and include the classes below it: nova, nova::logging.
+        # A class that was not found could have any parameter. It could also include other classes in its namespace: for
+        # example, nova may include nova::logging.
         return any(key.startswith(f"{name}::") for name in task.missing_classes)
 
 
 def _may_update(task: ScannedTask, resource_type: str | None) -> bool:
-    """Return whether a change of ``configuration`` for a type of resource, or any type, concerns a task.
+    """Return whether a task is affected by changes to ``configuration.<resource_type>``. None means any type.
 
-    From Fuel 9.2 on nearly every task reads that key, but changes only its own resources with it.
+    Since Fuel 9.2, nearly every task reads the ``configuration`` key, but applies it only to the resources that the
+    task declares.
     """
     if resource_type is None:
         service_types = task.resource_types - _HOST_TYPES
         return task.triggers != () or any(name.endswith("_config") and "::" not in name for name in service_types)
     is_trigger = task.triggers is None or resource_type in task.triggers
     if resource_type in task.resource_types:
-        # Few tasks have a service's type such as nova_config, but most have Puppet's own: file, service, package.
+        # Declaring a service-specific type such as nova_config is sufficient. Built-in types such as file, service and
+        # package occur in most tasks, so they must also appear in the task's condition.
         return is_trigger or "_" in resource_type
-    # The type may be in a part that was not scanned. A condition says "cinder" where the type is cinder_config.
+    # The type may be declared in code that was not scanned. A condition may refer to cinder_config as "cinder".
     return bool(task.unscanned) and (is_trigger or resource_type.removesuffix("_config") in (task.triggers or ()))
 
 
 def is_role_match(pattern: str, role: str) -> bool:
-    """Return whether a role or tag matches a task's name, ``/pattern/`` or ``*``, by Nailgun's rules.
+    """Return whether a role or tag matches an entry in a task's role list, using Nailgun's rules.
 
-    Raises ``re.error``, ``OverflowError`` or ``RecursionError`` for an invalid pattern.
+    ``pattern`` is a role name, a ``/regular expression/`` or ``*``. An invalid expression raises ``re.error``,
+    ``OverflowError`` or ``RecursionError``.
     """
     if pattern.startswith("/") and pattern.endswith("/"):
         return re.match(pattern[1:-1], role) is not None

@@ -1,4 +1,7 @@
-"""Finds the lookups in one manifest, template or Ruby function, and what else it refers to. Nothing is evaluated."""
+"""Find the Hiera lookups and other references in a single manifest, template or Ruby function.
+
+The code is only parsed, never evaluated.
+"""
 
 from __future__ import annotations
 
@@ -39,10 +42,12 @@ _RUBY_CALL = re.compile(
 
 
 class _ManifestLexer(PuppetLexer):  # type: ignore[misc]
-    """Pygments' lexer, with corrections where a rule that is good enough for highlighting would hide a lookup.
+    """The Pygments lexer for Puppet, with fixes for inaccuracies that would hide lookups.
 
-    There, a variable extends to the next space, a string ends at an escaped quote, a quote in a regular expression
-    starts a string, and ``::`` splits a name. What is not terminated takes the rest, so that the time stays linear.
+    In the original lexer, a variable extends to the next space, a string ends at an escaped quote, a quote in a regular
+    expression starts a string, and ``::`` splits a name.
+
+    In this lexer, an unterminated string or comment consumes the rest of the file, which keeps the running time linear.
     """
 
     tokens: ClassVar[dict[str, list[Any]]] = {
@@ -76,11 +81,13 @@ _END = _PuppetToken(None, "", 0)
 
 @dataclass
 class FileReferences:
-    """What one file looks up, defines and uses. Names are as written, so they may be relative or start with ``::``.
+    """The lookups, definitions and references found in one file.
+
+    Names are stored as written, so they may be relative or start with ``::``.
 
     Attributes:
-        definitions: The parameters of each class that it defines, and None for each defined type.
-        problems: What could not be followed, each with its line number.
+        definitions: Maps each class defined in the file to its parameter names, and each defined type to None.
+        problems: Maps a description of each construct that could not be analyzed to its line number.
     """
 
     calls: set[HieraCall] = field(default_factory=set)
@@ -92,7 +99,7 @@ class FileReferences:
     problems: dict[str, int] = field(default_factory=dict)
 
     def add_problem(self, problem: str, text: str, offset: int) -> None:
-        """Record the first place in the file's ``text`` that has a problem."""
+        """Record a problem at ``offset`` in the file's ``text``. Only its first occurrence is kept."""
         if problem not in self.problems:
             self.problems[problem] = text.count("\n", 0, offset) + 1
 
@@ -134,7 +141,7 @@ def _add_ruby_calls(references: FileReferences, text: str, start: int, end: int)
 
 
 def _tokenize(text: str, start: int = 0) -> Iterator[_PuppetToken]:
-    """Yield the tokens without spaces and comments, and at the end those of the calls inside strings."""
+    """Yield all tokens except whitespace and comments, followed by the tokens of calls interpolated in strings."""
     expressions: list[tuple[str, int]] = []
     for offset, kind, token_text in _LEXER.get_tokens_unprocessed(text):
         if kind is not Whitespace and kind is not Comment:
@@ -147,7 +154,10 @@ def _tokenize(text: str, start: int = 0) -> Iterator[_PuppetToken]:
 
 
 class _ManifestParser:
-    """Recognizes the few statements that matter by their first tokens. Methods take the index of a token."""
+    """A partial Puppet parser that recognizes the relevant statements by their first tokens.
+
+    The ``index`` argument of each method is a position in the token list.
+    """
 
     def __init__(self, text: str) -> None:
         self._text = text
@@ -178,7 +188,10 @@ class _ManifestParser:
         self._references.add_problem(problem, self._text, self._tokens[index].offset)
 
     def _find_constants(self) -> dict[str, str]:
-        """Return the variables that are only ever set to one plain string. Plugins keep their own key in one."""
+        """Return the variables that are assigned exactly once, with a string literal.
+
+        Plugins use such variables for the name of their Hiera key.
+        """
         assignments = [
             (token.text[1:], index)
             for index, token in enumerate(self._tokens)
@@ -191,7 +204,7 @@ class _ManifestParser:
             if counts[name] == 1
             and (value := self._get(index + 2)).kind in {String.Single, String.Double}
             and "$" not in value.text
-            # A parameter's default is followed by a comma or a parenthesis, and a selector by a question mark.
+            # Exclude parameter defaults (followed by a comma or a parenthesis) and selectors (followed by "?").
             and self._get(index + 3).text not in {",", ")", "?"}
         }
 
@@ -277,17 +290,17 @@ class _ManifestParser:
             self._references.calls.add(call)
 
     def _narrow_override_call(self, call: HieraCall, index: int) -> list[HieraCall]:
-        """Describe a lookup of ``configuration`` by what is done with the result."""
+        """Inspect how the result of a ``configuration`` lookup is used, to determine which subkeys are read."""
         texts = [token.text for token in self._tokens]
         if self._get(index - 1).text != "=":
             uses = [index]
         else:
             uses = [use for use, text in enumerate(texts) if text == texts[index - 2] and use != index - 2]
-        # Fuel 9.0 picks fixed types: $configuration['nova_config'].
+        # Fuel 9.0 selects specific resource types, as in $configuration['nova_config'].
         sub_keys = [self._get_literal(use + 2) if self._get(use + 1).text == "[" else None for use in uses]
         if sub_keys and all(sub_keys):
             return [HieraCall(call.key, call.lookup_type, sub_key) for sub_key in sub_keys]
-        # Later releases pass everything to override_resources, which creates nothing unless it is told to.
+        # Later releases pass the whole hash to override_resources, which by default only updates existing resources.
         is_passed_on = bool(uses) and all(
             self._get(use - 2).text in {"configuration", "options"} and self._get(use - 1).text == "=>" for use in uses
         )
@@ -315,7 +328,7 @@ class _ManifestParser:
         for child in range(index, len(self._tokens)):
             text = self._tokens[child].text
             depth += (text in _OPENING) - (text in _CLOSING)
-            # A definition or a class cannot start in there, so the bracket was not closed.
+            # A class or definition cannot start inside the brackets, so it indicates a missing closing bracket.
             if depth == 0 or (text in {"class", "define"} and self._get(child + 1).text != "=>"):
                 return
             if depth == 1:

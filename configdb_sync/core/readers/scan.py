@@ -1,4 +1,7 @@
-"""Follows each task's manifest through classes, defined types, templates and functions, as Puppet 3 finds them."""
+"""Scan each task's manifest, and the classes, defined types, templates and functions that it uses.
+
+Names are resolved by the rules of Puppet 3.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,10 @@ _SourceFile: TypeAlias = tuple[str, _Parser]
 
 
 def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: TaskList) -> ReaderMap:
-    """Return the readers among the tasks (U33). What cannot be scanned is named in the result, and is no error."""
+    """Scan the tasks to find out which keys they may read (U33).
+
+    Code that cannot be scanned is reported in the result and does not raise an error.
+    """
     scanner = _TaskScanner(files, locations)
     scanned_tasks = tuple(map(scanner.scan, task_list.tasks))
     problems = (*task_list.problems, *describe_old_style_tasks(files, locations), *files.problems)
@@ -33,7 +39,7 @@ def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: Ta
 
 @dataclass
 class _ResolvedFile:
-    """A file's references after they were looked for in a module path. Names are absolute, without ``::`` in front."""
+    """A file's references, resolved against a module path. Names are fully qualified, without a leading ``::``."""
 
     calls: set[HieraCall] = field(default_factory=set)
     classes: set[str] = field(default_factory=set)
@@ -78,7 +84,7 @@ class _TaskScanner:
 
     def _check_scripts(self, task: TaskSource) -> Iterator[str]:
         for path in filter(None, map(self._locations.locate, task.scripts)):
-            # A word that only looks like a path, or that names a directory, is no script.
+            # Skip paths that do not exist or that are directories.
             directory, _, name = path.rpartition("/")
             if self._files.list_directory(directory).get(name, True):
                 continue
@@ -92,7 +98,7 @@ class _TaskScanner:
                 yield str(error)
 
     def _walk(self, manifest: str, module_path: tuple[str, ...]) -> Iterator[_ResolvedFile]:
-        # The task's own manifest is loaded first, so its definitions replace those in modules.
+        # Puppet loads the task's manifest first, so its definitions take precedence over definitions in modules.
         site_manifest = manifest if self._parse(manifest, parse_manifest)[0].definitions else None
         pending_files: list[_SourceFile] = [(manifest, parse_manifest)]
         seen_files = set(pending_files)
@@ -141,7 +147,10 @@ class _TaskScanner:
         *,
         is_class: bool,
     ) -> None:
-        """Add the first of the candidate names that is defined, else the last one as missing."""
+        """Add the first defined name in ``candidates`` to ``resolved``.
+
+        If no candidate is defined, the last candidate is recorded as missing.
+        """
         problems = []
         for name in candidates:
             for path in (*loaded_paths, *self._list_autoload_paths(name, modules)):
@@ -160,7 +169,7 @@ class _TaskScanner:
         name = candidates[-1]
         (resolved.missing_classes if is_class else resolved.resource_types).add(name)
         module = name.partition("::")[0]
-        # A type without a module in its name is usually written in Ruby.
+        # A type with an unqualified name is usually implemented in Ruby, so a missing manifest is not a problem.
         if is_class or module != name or problems:
             missing = f"the module {module}" if module not in modules else f"the definition of {name}"
             resolved.problems.update(problems or [f"{escape_name(missing)} was not found"])
@@ -193,7 +202,10 @@ class _TaskScanner:
 
 
 def _list_absolute_names(name: str, references: FileReferences) -> list[str]:
-    """Return what a name may mean: inside ``a::b``, ``c`` is ``a::b::c``, else ``a::c``, else ``c``."""
+    """Return the fully qualified names that a name may refer to, in resolution order.
+
+    For example, inside ``a::b``, the name ``c`` may refer to ``a::b::c``, ``a::c`` or ``c``.
+    """
     if name.startswith("::"):
         return [name.removeprefix("::")]
     namespace = next(iter(references.definitions)).split("::", _MAX_NAME_DEPTH) if references.definitions else []

@@ -1,4 +1,7 @@
-"""Reduces Fuel's task definitions, from Nailgun or from the task files of a modules directory, to what a scan needs."""
+"""Extract the information that a manifest scan needs from Fuel's task definitions.
+
+The definitions come from Nailgun, or from the task files in a Puppet modules directory.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from configdb_sync.fuel.nailgun.transactions import TaskDefinition, parse_deploy
 from configdb_sync.fuel.nodes.node_files import escape_name
 
 HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z/])", re.IGNORECASE)
-"""Finds Hiera as a command or a library, but not as a directory."""
+"""Matches "hiera" as the name of a command or library, but not as a directory name."""
 
 _TASK_FILE_SUFFIX = "tasks.yaml"
 _MAX_DIRECTORY_DEPTH = 5
@@ -27,15 +30,17 @@ _CONFIGURATION_CONDITION = re.compile(
 
 
 class TaskSource(msgspec.Struct, frozen=True):
-    """What a scan needs of a task's definition. It omits the command, which may contain a password.
+    """The parts of a task definition that a scan needs.
+
+    The shell command is omitted because it may contain a password. All paths are absolute paths on the node.
 
     Attributes:
-        roles: The roles and tags that it runs on, including those of the groups that list it.
-        manifest: A Puppet task's manifest. Like the other paths, it is an absolute path on the node.
-        module_path: A Puppet task's modules directories.
-        scripts: The words of a shell task's command, as paths.
-        triggers: The keys of ``configuration`` that its condition names. None stands for all.
-        problem: Why it cannot be scanned.
+        roles: The roles and tags that the task runs on, either directly or as a member of a group.
+        manifest: The manifest of a Puppet task.
+        module_path: The module directories of a Puppet task.
+        scripts: The possible script paths in the command of a shell task.
+        triggers: The ``configuration`` subkeys that the task's condition refers to. None means all subkeys.
+        problem: The reason why the task cannot be scanned, if any.
     """
 
     id: str
@@ -48,7 +53,7 @@ class TaskSource(msgspec.Struct, frozen=True):
 
 
 class TaskList(msgspec.Struct, frozen=True):
-    """The tasks of the nodes, ordered by ID, and the reasons why some may be missing. See also ``ReaderMap``."""
+    """The tasks that run on nodes, ordered by ID. ``problems`` explains why the list may be incomplete."""
 
     tasks: tuple[TaskSource, ...]
     problems: tuple[str, ...] = ()
@@ -62,7 +67,7 @@ class _TaskParameters(msgspec.Struct):
 
 
 def build_task_list(definitions: Iterable[TaskDefinition], problems: Iterable[str] = ()) -> TaskList:
-    """Return the tasks that can run on a node. Of two definitions with the same ID, the later one counts."""
+    """Return the tasks that can run on a node. If two definitions have the same ID, the later definition is used."""
     definitions_by_id = {definition.id: definition for definition in definitions}
     groups = [definition for definition in definitions_by_id.values() if definition.type == "group"]
     tasks = [
@@ -75,7 +80,7 @@ def build_task_list(definitions: Iterable[TaskDefinition], problems: Iterable[st
 
 
 def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
-    """Parse the files below a modules directory that Fuel loads a release's tasks from."""
+    """Read a Fuel release's tasks from the ``*tasks.yaml`` files under its modules directory."""
     definitions: list[TaskDefinition] = []
     problems = []
     for module in files.list_directory(directory):
@@ -90,7 +95,10 @@ def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
 
 
 def describe_old_style_tasks(files: ManifestFiles, locations: ManifestLocations) -> Iterator[str]:
-    """Yield a problem for each installed plugin with tasks in ``tasks.yaml``. Nailgun does not list these."""
+    """Yield a warning for each installed plugin that defines old-style tasks in ``tasks.yaml``.
+
+    Nailgun does not list these tasks, so they are not scanned.
+    """
     for directory in sorted(locations.plugins.values()):
         path = f"{posixpath.dirname(directory)}/{_TASK_FILE_SUFFIX}"
         try:
@@ -102,7 +110,7 @@ def describe_old_style_tasks(files: ManifestFiles, locations: ManifestLocations)
 
 
 def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int) -> Iterator[str]:
-    """Yield the task files at or below an entry of a directory. Links to directories further down are not followed."""
+    """Yield the task files at or below ``directory/name``, without following symbolic links to subdirectories."""
     path = f"{directory}/{name}"
     if name.endswith(_TASK_FILE_SUFFIX):
         yield path
@@ -142,9 +150,10 @@ def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> Tas
 
 
 def _find_triggers(condition: str | None) -> tuple[str, ...] | None:
-    """Return the keys of ``configuration`` that a YAQL condition names. None stands for all.
+    """Return the ``configuration`` subkeys that a YAQL condition refers to, or None for all subkeys.
 
-    ``changed($)`` names none: it belongs to tasks such as ``globals``, which have nothing to do with services.
+    The catch-all condition ``changed($)`` gives an empty result. It is used by tasks such as ``globals``, which do not
+    configure services.
     """
     if not condition:
         return None

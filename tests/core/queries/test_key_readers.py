@@ -79,7 +79,7 @@ def test_readers_are_named_with_their_lookup_types(
     assert all(part in text for part in ("may read it by deep merge: compute", "by first match: logging"))
     assert "globals task" not in text
     text = cli("lookup", "unread", "--explain", *options, "--manifests", modules).out
-    assert all(part in text for part in ("No reader found", "Not scanned: logging"))
+    assert all(part in text for part in ("None of the node's tasks", "Not scanned: logging"))
 
 
 @pytest.mark.parametrize(
@@ -89,7 +89,7 @@ def test_readers_behind_globals_are_named(
     cli: CommandLine, options: tuple[object, ...], tmp_path: Path, key: str, derived_key: str
 ) -> None:
     modules = write_modules(tmp_path / "modules", {"globals": f"hiera('{key}')", "api": f"hiera('{derived_key}')"})
-    assert "may read those keys: api" in cli("lookup", key, "--explain", *options, "--manifests", modules).out
+    assert "may read the derived keys: api" in cli("lookup", key, "--explain", *options, "--manifests", modules).out
 
 
 def test_given_merge_wins_and_plain_lookup_ignores_the_readers(
@@ -120,7 +120,7 @@ def test_without_manifests_both_results_are_shown_and_masked(cli: CommandLine, o
     assert "CANARY" not in str(explanation)
     assert list_results(explain(cli, "debug", *options)) == [("first", True)]
     text = cli("lookup", "nova.b", "--explain", *options).out
-    assert all(part in text for part in ("not found", "By deep merge: 2", "readers are unknown"))
+    assert all(part in text for part in ("not found", "By deep merge: 2", "To see which tasks read the key"))
 
 
 @pytest.mark.usefixtures("options")
