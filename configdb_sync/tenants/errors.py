@@ -1,4 +1,4 @@
-"""Errors of the tenant registry. ``tenant_service.errors`` maps them to HTTP."""
+"""Errors of the tenant registry. ``tenant_service.errors`` maps them to HTTP responses."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from configdb_sync.errors import BusyError, SettingsError, StateError
 
 
 class TenantError(SettingsError):
-    """The registry rejected an operation."""
+    """The tenant registry rejected an operation."""
 
 
 class InvalidNameError(TenantError):
@@ -33,7 +33,7 @@ class ResourceNotFoundError(TenantError):
 
 @dataclass(eq=False)
 class ResourceMovedError(TenantError):
-    """The environment or data source was moved to the tenant ``owner`` (T7)."""
+    """The environment or data source was moved to another tenant. ``owner`` is the new owner's ID (T7)."""
 
     owner: str = field(kw_only=True)
 

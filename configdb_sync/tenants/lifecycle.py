@@ -1,6 +1,7 @@
 """Create, update, delete, recover and purge tenants (T4-T6).
 
-Functions that take a ``RegistryTransaction`` run inside it; ``Registry`` wraps each in a transaction.
+Most functions here run inside a ``RegistryTransaction``. ``Registry`` exposes them as methods that open the
+transaction.
 """
 
 from __future__ import annotations
@@ -40,12 +41,20 @@ MAX_METADATA_VALUE_LENGTH = 1024
 _PURGE_BATCH_SIZE = 100
 
 TenantCheck = Callable[[Tenant | None], None]
-"""Called under the lock with the current tenant, or None if there is none. It raises to cancel the change."""
+"""A precondition check that can raise an exception to cancel a change.
+
+It is called under the lock with the current tenant, or with None if the tenant does not exist.
+"""
 
 
 @dataclass(frozen=True)
 class Deletion:
-    """What a deleted tenant owns, and the time in microseconds after which it will be purged."""
+    """The result of marking a tenant for deletion.
+
+    Attributes:
+        holdings: The environments in which the tenant owns data.
+        purge_after: The time after which the tenant will be purged, in microseconds since 1970.
+    """
 
     holdings: list[EnvironmentHolding]
     purge_after: int
@@ -102,8 +111,10 @@ def put_tenant(
 ) -> tuple[Tenant, bool]:
     """Create a tenant or replace its metadata. Return the tenant and whether it was created (T4).
 
-    Raises ``TenantExistsError`` if the tenant is marked for deletion, or if it exists and ``metadata`` is None. Also
-    raises ``TenantNotUpdatableError`` and ``InvalidMetadataError``.
+    Raises:
+        TenantExistsError: The tenant is marked for deletion, or it already exists and ``metadata`` is None.
+        TenantNotUpdatableError: The tenant's metadata is read-only.
+        InvalidMetadataError: The metadata is too large or contains invalid characters.
     """
     if find_tenant(transaction.connection, tenant_id) is None:
         check_preconditions(None)
@@ -121,7 +132,7 @@ def put_tenant(
 def update_metadata(
     transaction: RegistryTransaction, tenant_id: str, updates: Mapping[str, str], removed_keys: Collection[str] = ()
 ) -> tuple[Tenant, Tenant]:
-    """Set and remove metadata keys, keeping the others. Return the tenant before and after.
+    """Set or remove individual metadata keys, and return the tenant as it was before and after the change.
 
     Raises ``TenantNotFoundError``, ``TenantDeletedError``, ``TenantNotUpdatableError`` or ``InvalidMetadataError``.
     """
@@ -150,7 +161,7 @@ def _insert_tenant(
 
 
 def _lock_existing_tenant(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
-    """Lock and return a tenant that was just seen to exist. Raises ``ConcurrentPurgeError`` if it has been purged."""
+    """Lock and return a tenant that is expected to exist. Raises ``ConcurrentPurgeError`` if it was just purged."""
     tenant = transaction.lock_tenant(tenant_id)
     if tenant is None:
         raise ConcurrentPurgeError(f"tenant {tenant_id!r} has just been purged", hint="try again")
@@ -197,7 +208,8 @@ def _update_tenant(transaction: RegistryTransaction, tenant: Tenant, **columns: 
 def replace_token(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
     """Invalidate a tenant's token, even if the tenant is marked for deletion. Raises ``TenantNotFoundError``."""
     tenant = require_existing_tenant(transaction.lock_tenant(tenant_id), tenant_id)
-    # Unlike a counter, a time does not repeat after a restore. It must rise even if the clock does not.
+    # The token is derived from a timestamp, because a counter could repeat after a backup is restored. The timestamp
+    # must increase even if the clock has not advanced.
     replaced_at = max(transaction.time, (tenant.token_replaced_at or 0) + 1)
     _update_tenant(transaction, tenant, token_replaced=replaced_at)
     transaction.add_audit_entry(tenant_id, "", "replace-token")
@@ -216,7 +228,7 @@ def mark_deleted(
     """
     tenant = require_undeleted_tenant(transaction.lock_tenant(tenant_id), tenant_id)
     check_preconditions(tenant)
-    # Count from the newest audit entry if that is later, so that a slow clock cannot shorten the retention period.
+    # Start the retention period no earlier than the newest audit entry, so that a slow clock cannot shorten it.
     last_change_time = transaction.connection.execute(sa.select(sa.func.max(AUDIT.c.time))).scalar() or 0
     purge_after = max(transaction.time, last_change_time) + retention_microseconds
     _update_tenant(transaction, tenant, deleted=transaction.time, purge_after=purge_after)
@@ -225,7 +237,7 @@ def mark_deleted(
 
 
 def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[EnvironmentHolding]:
-    """Undo a deletion, and return the tenant's share of each environment (T6).
+    """Cancel a tenant's deletion, and return the environments in which it owns data (T6).
 
     Raises ``TenantNotFoundError`` or ``TenantNotDeletedError``.
     """
@@ -241,7 +253,10 @@ def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[Env
 
 
 def find_expired_tenants(connection: Connection, time: int) -> dict[str, int]:
-    """Return the retention period in microseconds, by tenant ID, of each tenant that can be purged at ``time``."""
+    """Find the tenants that can be purged at ``time``.
+
+    The result maps each tenant ID to the length of its retention period in microseconds.
+    """
     statement = (
         sa.select(TENANTS.c.id, (TENANTS.c.purge_after - TENANTS.c.deleted).label("retention"))
         .where(TENANTS.c.purge_after <= time)
@@ -252,7 +267,7 @@ def find_expired_tenants(connection: Connection, time: int) -> dict[str, int]:
 
 
 def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
-    """Permanently delete an expired tenant, and queue the deletion of its definitions in ConfigDB (T5).
+    """Permanently delete an expired tenant, and queue the deletion of its data sources in ConfigDB (T5).
 
     Return False if the tenant is gone or has been recovered in the meantime.
     """

@@ -1,6 +1,7 @@
-"""Move a data source, an environment, or everything a tenant owns to another tenant (T7, T8, T10, T11).
+"""Transfer a data source, an environment, or all of a tenant's data to another tenant (T7, T8, T10, T11).
 
-A *holding* is one tenant's share of one environment. Each move records the former owner, whose URLs then redirect.
+A *holding* is the set of data sources that one tenant owns in one environment. Each move records the former owner, so
+that the tenant API can redirect the old URLs.
 """
 
 from __future__ import annotations
@@ -27,14 +28,19 @@ from configdb_sync.tenants.rows import (
 from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source
 
 DataRevisions = Mapping[int, Mapping[int, str]]
-"""Texts that change with the data in ConfigDB, by environment ID and definition ID."""
+"""Revision strings, keyed by environment ID and then by resource definition ID.
+
+A revision changes whenever the corresponding data in ConfigDB changes.
+"""
 
 
 @dataclass(frozen=True)
 class MoveItem:
     """An environment or a data source that a move affects.
 
-    ``home`` is None for a data source. ``revision`` is None for an environment, and if no data is known.
+    Attributes:
+        home: For an environment, whether the current owner receives its new data sources. None for a data source.
+        revision: For a data source, the revision of its data, if known. None for an environment.
     """
 
     path: ResourcePath
@@ -45,7 +51,10 @@ class MoveItem:
 
 @dataclass(frozen=True)
 class MoveSummary:
-    """A summary that replaces the list of items in a large move. ``tag`` changes whenever that list would."""
+    """A summary that replaces the list of affected items in a large move.
+
+    ``tag`` is a digest that changes whenever any of the items changes.
+    """
 
     tag: str
     counts: StatusCounts
@@ -53,7 +62,7 @@ class MoveSummary:
 
 @dataclass(frozen=True)
 class MovePreview:
-    """What a move would affect (T10)."""
+    """The tenants, environments and data sources that a move would affect (T10)."""
 
     source: Tenant
     destination: Tenant
@@ -62,7 +71,11 @@ class MovePreview:
 
 @dataclass(frozen=True)
 class _MoveScope:
-    """What a move transfers: one ``resource``, else one ``holding``, else everything that ``source`` owns."""
+    """The data that a move transfers.
+
+    If ``resource`` is set, one data source is moved. If only ``holding`` is set, the source tenant's data in one
+    environment is moved. Otherwise, all of the source tenant's data is moved.
+    """
 
     source: Tenant
     destination: Tenant
@@ -77,7 +90,7 @@ class _MoveScope:
 
 
 def list_move_environments(connection: Connection, path: ResourcePath, destination_id: str) -> list[int]:
-    """Return the IDs of the environments that a move would affect. Raises the errors of ``preview_move``."""
+    """Return the IDs of the environments that a move would affect. See ``preview_move`` for the errors."""
     scope = _resolve_move(connection, path, destination_id)
     return [holding.environment for holding in _list_affected_holdings(connection, scope)]
 
@@ -85,9 +98,10 @@ def list_move_environments(connection: Connection, path: ResourcePath, destinati
 def preview_move(
     connection: Connection, path: ResourcePath, destination_id: str, revisions: DataRevisions, max_listed: int
 ) -> MovePreview:
-    """Return what a move would affect.
+    """Return the environments and data sources that a move would affect.
 
-    Raises ``InvalidMoveError``, and the errors of ``queries.locate`` for the path and the destination.
+    Raises ``InvalidMoveError`` if the source and destination are the same tenant. If the path or the destination cannot
+    be found, raises the same errors as ``queries.locate``.
     """
     return _build_preview(connection, _resolve_move(connection, path, destination_id), revisions, max_listed)
 
@@ -101,10 +115,11 @@ def move(
     revisions: DataRevisions,
     max_listed: int,
 ) -> int:
-    """Move a path to another tenant and return the number of data sources moved.
+    """Move the data sources under ``path`` to another tenant, and return how many were moved.
 
-    ``check_preconditions`` is called under the lock, and raises to cancel the move. Raises ``ResourceBusyError`` and
-    the errors of ``preview_move``.
+    ``check_preconditions`` is called while both tenants are locked, and can raise an exception to cancel the move.
+
+    Raises ``ResourceBusyError`` if any of the data has the BUILD status. See ``preview_move`` for the other errors.
     """
     connection = transaction.connection
     transaction.lock_tenants([path.tenant, destination_id])
@@ -134,17 +149,17 @@ def _list_affected_holdings(connection: Connection, scope: _MoveScope) -> list[E
 
 
 def _check_environments_are_idle(holdings: Sequence[EnvironmentHolding]) -> None:
-    """Raise ``ResourceBusyError`` if a driver has given one of the environments the status BUILD (T7, T8)."""
+    """Raise ``ResourceBusyError`` if a status driver reports BUILD for any of the environments."""
     for holding in holdings:
         if holding.status is Status.BUILD:
             raise ResourceBusyError(
                 f"environment {holding.environment} cannot be moved while a status driver reports BUILD",
-                hint="try again when a GET of the environment in the tenant API shows another status",
+                hint="try again when the tenant API shows a different status for the environment",
             )
 
 
 def _resolve_move(connection: Connection, path: ResourcePath, destination_id: str) -> _MoveScope:
-    """Look up the two tenants of a move and the rows at ``path``."""
+    """Look up a move's source and destination tenants, and the environment or data source to be moved."""
     if path.tenant == destination_id:
         raise InvalidMoveError(
             f"the source and the destination are both tenant {destination_id!r}", hint="choose another destination"
@@ -155,7 +170,7 @@ def _resolve_move(connection: Connection, path: ResourcePath, destination_id: st
     try:
         location = queries.locate(connection, path)
     except ResourceMovedError as error:
-        # If the new owner is marked for deletion, report that rather than point to it.
+        # If the new owner is marked for deletion, report the deletion instead of redirecting to that tenant.
         queries.get_tenant(connection, error.owner)
         raise
     return _MoveScope(source, queries.get_tenant(connection, destination_id), location.holding, location.resource)
@@ -172,7 +187,7 @@ def _summarize_resources(connection: Connection, scope: _MoveScope, revisions: D
     tag = hashlib.sha256(f"{parent.number}.{parent.created_at}.{parent.tag}".encode())
     for holding in _list_affected_holdings(connection, scope):
         if environment_revisions := revisions.get(holding.environment):
-            # The environment's other definitions belong to other tenants, or hold the bookkeeping.
+            # Include only this tenant's definitions. The rest belong to other tenants or to configdb-sync itself.
             statement = sa.select(RESOURCES.c.definition).where(RESOURCES.c.holding == holding.number)
             for definition_id in sorted(environment_revisions.keys() & set(connection.scalars(statement))):
                 tag.update(f" {definition_id}={environment_revisions[definition_id]}".encode())
@@ -230,7 +245,7 @@ def _move_resource(
 def _assign_resources(
     transaction: RegistryTransaction, condition: sa.ColumnElement[bool], target: EnvironmentHolding
 ) -> None:
-    """Move the data sources that match ``condition`` into ``target``, a tenant's share of their environment."""
+    """Assign the data sources that match ``condition`` to ``target``, the new owner's holding in their environment."""
     values = {"holding": target.number, "entered": target.version + 1, "version": RESOURCES.c.version + 1}
     transaction.connection.execute(sa.update(RESOURCES).where(condition).values(**values, updated=transaction.time))
 
@@ -238,7 +253,10 @@ def _assign_resources(
 def _move_holdings(
     transaction: RegistryTransaction, source: Tenant, holdings: list[EnvironmentHolding], destination: Tenant
 ) -> None:
-    """Give a tenant's shares of environments to the destination, merging them with any shares that it already has."""
+    """Move a tenant's data in the given environments to the destination tenant.
+
+    If the destination already has a holding in one of the environments, the two holdings are merged.
+    """
     moved_counts = StatusCounts()
     for holding in holdings:
         moved_counts += holding.counts
@@ -256,7 +274,7 @@ def _move_holdings(
 def _transfer_holding(
     transaction: RegistryTransaction, source: Tenant, holding: EnvironmentHolding, destination: Tenant
 ) -> None:
-    """Give a tenant's share of an environment to a destination that has no share of that environment yet."""
+    """Reassign a tenant's holding in an environment to a tenant that has no holding there yet."""
     new_version = holding.version + 1
     _clear_redirects(transaction, holding.environment, source.number, destination.number)
     transaction.connection.execute(
@@ -277,9 +295,9 @@ def _transfer_holding(
 def _merge_holding(
     transaction: RegistryTransaction, source: Tenant, holding: EnvironmentHolding, target: EnvironmentHolding
 ) -> None:
-    """Move all data sources of ``holding`` into ``target``, another tenant's share of the same environment.
+    """Move all data sources from ``holding`` to ``target``, which is another tenant's holding in the same environment.
 
-    Environment URLs that redirected to ``holding`` then redirect to ``target``.
+    Environment URLs that used to redirect to ``holding`` now redirect to ``target``.
     """
     _clear_redirects(transaction, holding.environment, source.number, target.tenant)
     _record_former_owners(transaction, holding, target, sa.true())
@@ -290,7 +308,7 @@ def _merge_holding(
     transaction.connection.execute(sa.delete(FORMER_HOLDERS).where(FORMER_HOLDERS.c.holding == holding.number))
     for tenant_number, moved_at in [*former_holders, (source.number, transaction.time)]:
         if tenant_number != target.tenant and moved_at:
-            # With cutoff_version=0 only the environment's path redirects; the data sources were recorded above.
+            # cutoff_version=0 redirects only the environment's URL. Redirects for the data sources were recorded above.
             _record_former_holder(transaction, tenant_number, target.number, cutoff_version=0, moved_at=moved_at)
     transaction.add_counts(holding, -holding.counts, home=False)
     transaction.add_counts(target, holding.counts, home=target.home or holding.home)
@@ -302,9 +320,10 @@ def _record_former_owners(
     target: EnvironmentHolding,
     condition: sa.ColumnElement[bool],
 ) -> None:
-    """Record who has owned the data sources that move from ``holding`` to ``target``, so that old URLs redirect.
+    """Record the previous owners of data sources that are being moved, so that their old URLs redirect.
 
-    ``condition`` selects the data sources. The receiving tenant is not recorded, because it is now their owner.
+    ``condition`` selects the data sources that move from ``holding`` to ``target``. The new owner is never recorded as
+    a previous owner.
     """
     is_leaving = sa.and_(RESOURCES.c.holding == holding.number, condition)
     select_current_owner = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(is_leaving)
@@ -321,7 +340,7 @@ def _record_former_owners(
 
 
 def _clear_redirects(transaction: RegistryTransaction, environment_id: int, *tenant_numbers: int) -> None:
-    """Stop redirecting these tenants' URLs of an environment. Redirects of single data sources are kept."""
+    """Remove the given tenants' redirects for an environment URL. Redirects for individual data sources are kept."""
     is_in_environment = FORMER_HOLDERS.c.holding.in_(
         sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment_id)
     )
@@ -335,10 +354,10 @@ def _clear_redirects(transaction: RegistryTransaction, environment_id: int, *ten
 def _record_former_holder(
     transaction: RegistryTransaction, tenant_number: int, holding_number: int, *, cutoff_version: int, moved_at: int
 ) -> None:
-    """Record that a tenant used to own a share of an environment, so that the tenant's old URLs redirect.
+    """Record a tenant as a previous owner of a holding, so that the tenant's old URLs redirect.
 
-    Only data sources that joined the share before ``cutoff_version`` redirect. If there is already a redirect, the
-    larger of each value is kept.
+    The redirect covers only the data sources that were added to the holding before version ``cutoff_version``. If a
+    redirect already exists, the larger ``cutoff_version`` and the later ``moved_at`` are kept.
     """
     statement = transaction.database.insert(FORMER_HOLDERS).values(
         tenant=tenant_number, holding=holding_number, cutoff_version=cutoff_version, moved_at=moved_at

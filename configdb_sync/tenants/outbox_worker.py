@@ -1,6 +1,7 @@
-"""Apply the registry's changes to ConfigDB, and purge expired tenants.
+"""Apply the tenant registry's changes to ConfigDB, and purge expired tenants.
 
-Each change adds an entry to the outbox. One process at a time applies the entries, in order.
+Each registry change that affects ConfigDB adds an entry to the *outbox*, which is a queue in the state database. The
+entries are applied in order, by one process at a time.
 """
 
 from __future__ import annotations
@@ -44,15 +45,19 @@ log = logging.getLogger(__name__)
 POLL_SECONDS = 5.0
 MAX_BACKOFF_SECONDS = 60.0
 PURGE_DELAY_SECONDS = 900.0
-"""How long a tenant must have been seen as expired, by the monotonic clock, before the service purges it."""
+"""The time that the service waits between noticing an expired tenant and purging it, on the monotonic clock."""
 MIN_PURGE_CHECKS = 3
 
 
 @dataclass
 class Outbox:
-    """Applies outbox entries to ConfigDB. Not thread-safe; give each thread its own instance.
+    """Applies the queued tenant changes (the outbox entries) to ConfigDB.
 
-    ``configdb_database_url`` is that of the embedded ConfigDB, in which a purge erases the deleted rows if it exists.
+    This class is not thread-safe, so each thread needs a separate instance.
+
+    Attributes:
+        configdb_database_url: The URL of the embedded ConfigDB's database. If that database exists, a purge also erases
+            the deleted rows from its files.
     """
 
     registry: Registry
@@ -61,9 +66,10 @@ class Outbox:
     configdb_database_url: str = field(repr=False)
 
     def apply_pending(self) -> list[OutboxResult]:
-        """Apply all entries. A failed entry stays in the outbox and blocks the later ones of its environment.
+        """Apply all queued changes to ConfigDB.
 
-        Raises ``BusyError`` if another process is applying them.
+        A failed change remains in the queue and blocks later changes to the same environment. Raises ``BusyError`` if
+        another process is already processing the queue.
         """
         if not self.registry.count_outbox_entries():
             return []
@@ -82,7 +88,7 @@ class Outbox:
             return self._apply_entries(lease)
 
     def repair(self) -> list[OutboxResult]:
-        """Apply all entries, then correct every environment in which ConfigDB disagrees with the registry."""
+        """Apply all queued changes, and then fix any remaining differences between ConfigDB and the tenant registry."""
         results = self.apply_pending()
         failed_environments = {result.environment for result in results if result.failure is not None}
         for environment in self._list_environment_ids():
@@ -95,7 +101,7 @@ class Outbox:
         return results
 
     def _apply_entries(self, lease: Lease) -> list[OutboxResult]:
-        """Apply the entries in order, skipping the rest of an environment's entries after one of them fails."""
+        """Apply the queued changes in order. If a change fails, skip the later changes to the same environment."""
         results: list[OutboxResult] = []
         blocked_environments: set[int] = set()
         last_number = 0
@@ -139,13 +145,14 @@ class Outbox:
         return OutboxResult(row.environment, tuple(actions), failure)
 
     def _purge(self, environment_id: int, body: Mapping[str, Any]) -> list[str]:
-        """Delete a tenant's data in an environment, and erase it from the files. Return the actions taken."""
+        """Delete a tenant's data in an environment, erase it from the database files, and return the actions taken."""
         try:
             actions = purge_definitions(
                 self.get_client(), self.registry.database, environment_id, body, self.clock.now()
             )
         except UnsupportedError:
-            self._erase_deleted_rows()  # The entry is not retried, and the records have been purged.
+            # The sync records have already been purged and this entry will not be retried, so erase the rows now.
+            self._erase_deleted_rows()
             raise
         self._erase_deleted_rows()
         return actions
@@ -158,7 +165,10 @@ class Outbox:
                 erase_deleted_rows(database)
 
     def _reconcile_environment(self, environment_id: int) -> list[str]:
-        """Bring an environment in sync, repeating if the registry changed meanwhile. Return the actions taken."""
+        """Update an environment's owners in ConfigDB to match the registry, and return the actions taken.
+
+        The update is repeated if the registry changes while it runs.
+        """
         actions: list[str] = []
         while True:
             owners = self.registry.read(lambda connection: read_desired_owners(connection, environment_id))
@@ -201,9 +211,9 @@ class LazyClient:
 
 
 class PurgeDelay:
-    """Delays purges until a tenant has been seen as expired for a while. Not thread-safe.
+    """Delays a purge until several checks over a period of time have found the tenant expired. Not thread-safe.
 
-    A purge cannot be undone, and the wall clock may be wrong shortly after boot.
+    The delay is needed because a purge cannot be undone, and the system clock may be wrong shortly after boot.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -211,10 +221,10 @@ class PurgeDelay:
         self._observations: dict[str, tuple[float, int]] = {}
 
     def confirm_expired(self, retention_by_tenant: Mapping[str, int]) -> list[str]:
-        """Record which tenants are expired now, and return those that have stayed expired for long enough.
+        """Record the currently expired tenants, and return the IDs of the tenants whose purge delay has passed.
 
-        ``retention_by_tenant`` maps each expired tenant's ID to its retention period in microseconds. A tenant with a
-        period of 0 is confirmed at once.
+        ``retention_by_tenant`` maps each expired tenant's ID to its retention period in microseconds. There is no delay
+        for a tenant whose retention period is 0.
         """
         now = self._clock.monotonic()
         previous_observations, self._observations = self._observations, {}
@@ -230,7 +240,10 @@ class PurgeDelay:
 
 
 def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
-    """Raise ``SettingsError`` if a purge would rely on a clock that is a day or more ahead of the audit trail."""
+    """Raise ``SettingsError`` if tenants are due to be purged but the system clock may be wrong.
+
+    The clock is considered suspect if it is at least one day ahead of the newest audit entry.
+    """
     now = read_microseconds(clock)
     tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired_tenants(now).items() if retention)
     last_change_time = max(
@@ -238,10 +251,11 @@ def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
     )
     if tenant_ids and now - last_change_time >= MICROSECONDS_PER_DAY:
         raise SettingsError(
-            f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong: it shows"
-            f" {from_microseconds(now):%Y-%m-%d %H:%M} UTC, and no tenant has changed since"
+            f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong."
+            " The clock shows"
+            f" {from_microseconds(now):%Y-%m-%d %H:%M} UTC, at least a day after the last change to a tenant at"
             f" {from_microseconds(last_change_time):%Y-%m-%d %H:%M} UTC",
-            hint="check the clock, then pass `clock_is_right`",
+            hint="if the clock is correct, pass `clock_is_right`",
         )
 
 
@@ -250,7 +264,7 @@ def purge_expired_tenants(
 ) -> list[str]:
     """Purge the tenants whose retention period is over, and return their IDs.
 
-    Without ``delay``, the wall clock is trusted.
+    If ``delay`` is None, the system clock is trusted and expired tenants are purged immediately.
     """
     purged_ids: list[str] = []
     while True:
@@ -264,7 +278,7 @@ def purge_expired_tenants(
 
 
 class OutboxWorker:
-    """A background thread of the service that periodically purges tenants and applies the outbox."""
+    """A background thread in the tenant service that purges expired tenants and applies queued changes to ConfigDB."""
 
     def __init__(self, registry: Registry, client: LazyClient, clock: Clock, configdb_database_url: str) -> None:
         self._registry = registry
@@ -275,7 +289,7 @@ class OutboxWorker:
         threading.Thread(target=self._poll_forever, name="outbox", daemon=True).start()
 
     def wake(self) -> None:
-        """Process the outbox now instead of at the next poll."""
+        """Process the queued changes now instead of at the next poll."""
         self._wake_event.set()
 
     def _poll_forever(self) -> None:
@@ -290,7 +304,7 @@ class OutboxWorker:
             )
 
     def _purge_and_apply_outbox(self) -> bool:
-        """Purge expired tenants and apply the outbox. Return whether everything succeeded."""
+        """Purge expired tenants and apply the queued changes. Return whether everything succeeded."""
         try:
             purge_expired_tenants(self._registry, self._clock, "service", "service", self._purge_delay)
             results = self._outbox.apply_pending()

@@ -1,4 +1,7 @@
-"""Who owns what in an environment: its home tenant, its data sources and their status (S1, S8, U6)."""
+"""Record the owner and the status of each data source in an environment (S1, S8, U6).
+
+New data sources are assigned to the environment's *home tenant*.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +29,9 @@ MAX_AUDITED_NAMES = 50
 
 
 def find_home_tenant(connection: Connection, environment_id: int) -> Tenant | None:
-    """Return the tenant that receives an environment's new data sources (its home), or None.
+    """Return an environment's home tenant (the owner of new data sources), or None if it is not set.
 
-    The tenant may be marked for deletion.
+    The returned tenant may be marked for deletion.
     """
     row = connection.execute(
         sa.select(TENANTS)
@@ -39,13 +42,16 @@ def find_home_tenant(connection: Connection, environment_id: int) -> Tenant | No
 
 
 def ensure_home_tenant(transaction: RegistryTransaction, environment_id: int, tenant_id: str) -> Tenant:
-    """Return an environment's home tenant. If it has none, ``tenant_id`` becomes the home and is created if needed."""
+    """Return an environment's home tenant (the owner of new data sources), assigning it if necessary.
+
+    If the environment has no home tenant, ``tenant_id`` is assigned. That tenant is created if it does not exist.
+    """
     home = find_home_tenant(transaction.connection, environment_id)
     if home is not None:
         return home
     tenant = lifecycle.ensure_tenant(transaction, tenant_id)
     holding = transaction.ensure_holding(tenant, environment_id)
-    # Adding empty counts only sets the flag and increases the versions of both rows.
+    # The counts are empty, so these calls only set the `home` flag and increment the versions of both rows.
     transaction.add_counts(holding, StatusCounts(), home=True)
     transaction.add_counts(tenant, StatusCounts())
     transaction.add_audit_entry(tenant_id, ResourcePath(tenant_id, environment_id).relative, "home")
@@ -54,7 +60,10 @@ def ensure_home_tenant(transaction: RegistryTransaction, environment_id: int, te
 
 
 def is_registered(connection: Connection, environment_id: int, definition_ids: Mapping[str, int | None]) -> bool:
-    """Return whether the environment has a home tenant, and all these data sources are registered with these IDs."""
+    """Return whether the environment has a home tenant and all the given data sources are registered.
+
+    ``definition_ids`` maps each data source name to its expected resource definition ID. None matches any ID.
+    """
     if find_home_tenant(connection, environment_id) is None:
         return False
     stored_ids = read_owned_definition_ids(connection, environment_id, definition_ids)
@@ -67,9 +76,10 @@ def is_registered(connection: Connection, environment_id: int, definition_ids: M
 def register(
     transaction: RegistryTransaction, tenant_id: str, environment_id: int, definition_ids: Mapping[str, int | None]
 ) -> list[str]:
-    """Give a tenant the data sources that have no owner yet, and return their names.
+    """Assign the unowned data sources in ``definition_ids`` to a tenant, and return their names.
 
-    Data sources that have an owner only get their definition ID updated. Raises ``InvalidNameError``.
+    If a data source already has an owner, only its resource definition ID is updated. Raises ``InvalidNameError`` if a
+    data source name is invalid.
     """
     for name in definition_ids:
         paths.validate_data_source(name)
@@ -115,7 +125,10 @@ def register(
 def read_owned_definition_ids(
     connection: Connection, environment_id: int, names: Iterable[str] | None = None
 ) -> dict[str, int | None]:
-    """Return the definition IDs of an environment's owned data sources by name, optionally only for ``names``."""
+    """Return the resource definition ID of each owned data source in an environment, keyed by name.
+
+    If ``names`` is given, only those data sources are included.
+    """
     statement = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(RESOURCES.c.environment == environment_id)
     if names is not None:
         statement = statement.where(RESOURCES.c.name.in_(list(names)))
@@ -134,10 +147,14 @@ def set_status(
     run_id: str | None = None,
     expected_versions: Mapping[str, int] | None = None,
 ) -> int:
-    """Store the status of data sources, update the counters, and return how many changed (S7).
+    """Store the status of data sources, update the status counters, and return the number of changes (S7).
 
-    ``run_id`` is the run that is processing them. ``expected_versions`` is for the drivers' results: a data source is
-    then only updated if it still has that version, and it keeps its run. Data sources without an owner are skipped.
+    Data sources without an owner are skipped.
+
+    Args:
+        run_id: The ID of the sync run that is processing the data sources.
+        expected_versions: The row versions that the status drivers read, keyed by data source name. If this is given,
+            rows that have changed since are skipped, and the stored run IDs are left unchanged.
     """
     is_in_updates = sa.and_(RESOURCES.c.environment == environment_id, RESOURCES.c.name.in_(list(updates)))
     select_owners = (
@@ -206,7 +223,7 @@ def _update_parent_counts(
     deltas_by_holding: Mapping[int, StatusCounts],
     tenants_by_number: Mapping[int, Tenant],
 ) -> None:
-    """Apply changes in the status counts to the tenants' shares of environments, and to the tenants themselves."""
+    """Apply changes in the status counts to each tenant's per-environment totals and overall totals."""
     deltas_by_tenant: dict[int, StatusCounts] = defaultdict(StatusCounts)
     for holding_number, delta in deltas_by_holding.items():
         holding = parse_holding(
@@ -221,7 +238,10 @@ def _update_parent_counts(
 def set_aggregate_status(
     transaction: RegistryTransaction, owner: Tenant | EnvironmentHolding, update: StatusUpdate
 ) -> None:
-    """Store the drivers' status of a tenant or a holding, unless the row has changed since it was read (S7)."""
+    """Store the status that the status drivers reported for a tenant or for one of its environments (S7).
+
+    Nothing is stored if the row has changed since it was read.
+    """
     table, tenant_number = (TENANTS, owner.number) if isinstance(owner, Tenant) else (HOLDINGS, owner.tenant)
     tenant = transaction.lock_tenants_by_number([tenant_number]).get(tenant_number)
     status, details = update
@@ -237,16 +257,17 @@ def set_aggregate_status(
         )
     )
     if tenant is not None and transaction.connection.execute(statement).rowcount and table is HOLDINGS:
-        # Adding empty counts derives the tenant's status again, and changes its ETag.
+        # Adding empty counts recomputes the tenant's status and changes its ETag.
         transaction.add_counts(tenant, StatusCounts())
 
 
 def adopt(
     transaction: RegistryTransaction, tenant_id: str, environment_id: int, definition_ids: Mapping[str, int | None]
 ) -> list[str]:
-    """Like ``register``, but create the tenant if needed and queue the move of the definitions in ConfigDB.
+    """Assign unowned data sources to a tenant, and queue the corresponding change in ConfigDB.
 
-    Raises ``TenantDeletedError``, because a purge would delete the adopted data sources.
+    The tenant is created if it does not exist. Raises ``TenantDeletedError`` if the tenant is marked for deletion,
+    because purging it would delete the adopted data sources.
     """
     require_undeleted_tenant(lifecycle.ensure_tenant(transaction, tenant_id), tenant_id)
     names = register(transaction, tenant_id, environment_id, definition_ids)

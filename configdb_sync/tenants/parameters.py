@@ -1,4 +1,4 @@
-"""The types of the parameters that select and page through tenants' resources (T1, T15)."""
+"""Types for the tenant API's filtering and pagination parameters (T1, T15)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ TenantId = Annotated[
 ]
 Text = Annotated[str, Meta(pattern=r"^[^\u0000]*$")]
 RequiredText = Annotated[str, Meta(pattern=r"^[^\u0000]+$")]
-Limit = Annotated[int, Meta(ge=1, description="The most items on one page. Larger values are capped by the service.")]
+Limit = Annotated[int, Meta(ge=1, description="The maximum page size. Larger values are capped by the service.")]
 NumberMarker = Annotated[int, Meta(ge=0, lt=10**18, description="The number of the last item on the previous page.")]
 Fields = Annotated[Text, Meta(description="The comma-separated fields to return.")]
 Level = Annotated[
@@ -35,7 +35,7 @@ Level = Annotated[
 
 @dataclass(frozen=True)
 class PageLimits:
-    """The default and the largest number of items on a page."""
+    """The default and maximum number of items on a page."""
 
     page_size: int = 100
     max_page_size: int = 1000
@@ -46,36 +46,36 @@ class PageLimits:
 
 
 class Query(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The base class of queries, and the query of routes without parameters."""
+    """Base class for query parameters. Routes without parameters use this class directly."""
 
     def to_parameters(self) -> dict[str, str]:
-        """Return the parameters that differ from their defaults, to repeat them in another URL."""
+        """Return the parameters that differ from their defaults, for use in another URL."""
         return {name: str(value) for name, value in msgspec.to_builtins(self).items()}
 
 
 class PageQuery(Query, frozen=True, kw_only=True):
-    """A page of a list that is ordered by name."""
+    """Pagination parameters for a list that is ordered by name."""
 
     limit: Limit | None = None
     marker: Text | None = None
 
 
 class NumberedPageQuery(Query, frozen=True, kw_only=True):
-    """A page of a list that is ordered by number."""
+    """Pagination parameters for a list that is ordered by number."""
 
     limit: Limit | None = None
     marker: NumberMarker | None = None
 
 
 class ShowQuery(Query, frozen=True, kw_only=True):
-    """Selects the fields of a representation and the length of its embedded list."""
+    """Query parameters that select the fields in a response and limit the length of its embedded list."""
 
     fields: Fields | None = None
     limit: Limit | None = None
 
 
 class DataSourceQuery(ShowQuery, frozen=True, kw_only=True):
-    """``level`` adds the effective data at that level."""
+    """Query parameters for a data source. If ``level`` is given, the response includes that level's effective data."""
 
     level: Level | None = None
 
@@ -83,5 +83,5 @@ class DataSourceQuery(ShowQuery, frozen=True, kw_only=True):
 def parse_level(text: str) -> LevelPath:
     """Parse the ``level`` parameter. Raises ``SettingsError``."""
     levels = changes.parse_levels([text] if text else [])
-    api_paths.build_level_path(levels)  # Rejects levels that cannot appear in a URL of ConfigDB.
+    api_paths.build_level_path(levels)  # Rejects levels that cannot appear in a ConfigDB URL.
     return levels

@@ -1,4 +1,4 @@
-"""Tenant IDs, data source names, and the paths that identify what a tenant owns (T1, T2, T7).
+"""Tenant IDs, data source names, and the paths that identify a tenant's resources (T1, T2, T7).
 
 Names are never normalized, case-folded or trimmed.
 """
@@ -16,7 +16,7 @@ _SURROGATE = re.compile("[\ud800-\udfff]")
 
 @dataclass(frozen=True)
 class ResourcePath:
-    """A tenant, one of its environments, or a data source in that environment."""
+    """The address of a tenant, of one of its environments, or of a data source in that environment."""
 
     tenant: str
     environment: int | None = None
@@ -31,7 +31,7 @@ class ResourcePath:
         return path if self.data_source is None else f"{path}/resources/{self.data_source}"
 
     def describe(self) -> str:
-        """Return the last part of the path in words, for messages."""
+        """Describe the resource for use in a message, for example as ``environment 16``."""
         if self.environment is None:
             return f"tenant {self.tenant!r}"
         if self.data_source is None:
@@ -70,7 +70,7 @@ def validate_data_source(name: str) -> str:
 
 
 def find_text_problem(text: str, max_length: int) -> str | None:
-    """Return why ``text`` is empty, too long or cannot be stored, or None if it is valid."""
+    """Return a description of the problem if ``text`` is empty, too long or cannot be stored, and None otherwise."""
     if not text:
         return "is empty"
     if len(text) > max_length:

@@ -1,6 +1,6 @@
-"""Check that servers and proxies pass raw request targets and responses through unchanged (T1).
+"""Check that proxies in front of the tenant service do not modify request URLs or responses (T1).
 
-The probes need no token and change nothing, however a proxy rewrites them.
+The test requests do not need a token. They cannot change any data, even if a proxy rewrites them.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from configdb_sync.infrastructure.http.urls import redact_url
 _MAX_RESPONSE_BYTES = 65536
 _TIMEOUT_SECONDS = 10.0
 _LONGEST_TENANT_ID = quote("\U0001f600" * MAX_TENANT_ID_LENGTH)
-# The first ID is one character too long, so that the service does not count the probe as some tenant's usage.
+# The first ID is deliberately one character too long, so that the request is not logged as a tenant's usage.
 _LONGEST_TARGET = f"/v1.0/{_LONGEST_TENANT_ID}x/action/move?dest={_LONGEST_TENANT_ID}"
 _COMPRESSION_PROBLEM = "a proxy compresses responses, which changes their ETags and breaks conditional moves"
 
 
 @dataclass(frozen=True)
 class Probe:
-    """A request target, the statuses that the service returns for it, and what any other response means."""
+    """A test request, with its expected HTTP status codes and the diagnosis to report for any other response."""
 
     target: str
     statuses: frozenset[int]
@@ -37,8 +37,8 @@ _PROBES = (
     Probe(
         "/v1.0/a%2Fb", frozenset({400}), "a server or proxy decodes the path, so the request would reach another tenant"
     ),
-    Probe("/v1.0/%2E%2E/healthz", frozenset({404}), "a server or proxy resolves dots"),
-    Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves dots"),
+    Probe("/v1.0/%2E%2E/healthz", frozenset({404}), "a server or proxy resolves '..' in the path"),
+    Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves '..' in the path"),
     Probe("//healthz", frozenset({404}), "a server or proxy merges slashes"),
     Probe("/v1.0//healthz", frozenset({400}), "a server or proxy merges slashes"),
     Probe(_LONGEST_TARGET, frozenset({400}), "a server or proxy rejects a request line with two long tenant IDs"),
@@ -46,7 +46,7 @@ _PROBES = (
 
 
 def check_service_url(url: str) -> None:
-    """Raise ``SettingsError`` if the service at ``url`` is unreachable, or behind a proxy that changes messages."""
+    """Raise ``SettingsError`` if the service is unreachable, or if a proxy modifies its requests or responses."""
     try:
         url_parts = urlsplit(url)
         port = url_parts.port
@@ -66,9 +66,10 @@ def check_service_url(url: str) -> None:
 
 
 def find_proxy_problem(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:
-    """Return the first problem found, or None. Raises ``OSError`` if the service is unreachable.
+    """Send the test requests, and return a description of the first problem, or None if all of them pass.
 
-    Without ``check_proxy``, only check that the server itself passes raw targets through.
+    If ``check_proxy`` is false, check only that the web server does not decode request paths. Raises ``OSError`` if the
+    service is unreachable.
     """
     for probe in _PROBES if check_proxy else _PROBES[:1]:
         status_line, headers, body = _send_request(host, port, probe.target, tls=tls)
@@ -82,7 +83,8 @@ def find_proxy_problem(host: str, port: int, *, tls: bool, check_proxy: bool = T
         return f"GET {target} returned {status_line!r} instead of the service's {expected_statuses}: {probe.diagnosis}"
     if not check_proxy:
         return None
-    _, headers, _ = _send_request(host, port, "/openapi.json", tls=tls)  # large enough for a proxy to compress
+    # This response is large enough for a proxy to compress it.
+    _, headers, _ = _send_request(host, port, "/openapi.json", tls=tls)
     return _COMPRESSION_PROBLEM if b"content-encoding:" in headers else None
 
 
@@ -107,7 +109,7 @@ def _send_request(host: str, port: int, target: str, *, tls: bool) -> tuple[str,
 def _send_and_receive(connection: socket.socket, request: bytes) -> bytes:
     connection.sendall(request)
     response = b""
-    # Some peers close TLS without a notification; use what has arrived.
+    # Some servers close the connection without a TLS shutdown. Use the data received so far.
     with contextlib.suppress(ssl.SSLEOFError):
         while len(response) < _MAX_RESPONSE_BYTES and (chunk := connection.recv(_MAX_RESPONSE_BYTES)):
             response += chunk

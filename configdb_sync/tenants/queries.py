@@ -1,6 +1,7 @@
-"""Read-only queries: paginated lists (T15), and finding the resource at a path (T7).
+"""Read-only queries on the tenant registry: paginated lists (T15) and resource lookups by path (T7).
 
-A page starts after a marker rather than at an offset. The marker's item does not have to exist anymore.
+Pagination uses markers instead of offsets. A marker identifies the last item on the previous page, and still works if
+that item has been deleted.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Page(Generic[T]):
-    """One page of a list. ``marker`` fetches the next page, and is None on the last one."""
+    """One page of a list. Use ``marker`` to fetch the next page. On the last page, ``marker`` is None."""
 
     items: Sequence[T]
     marker: str | None = None
@@ -102,7 +103,7 @@ def list_tenants(connection: Connection, marker: str | None, limit: int, *, reco
 def list_holdings(
     connection: Connection, tenant_number: int, marker: int | None, limit: int
 ) -> Page[EnvironmentHolding]:
-    """List a tenant's shares of environments, ordered by environment, omitting those that are not ``is_live``."""
+    """List the environments in which a tenant owns data sources or is the home tenant, ordered by ID."""
     is_after_marker = HOLDINGS.c.environment > (-1 if marker is None else marker)
     statement = (
         sa.select(HOLDINGS)
@@ -115,7 +116,7 @@ def list_holdings(
 def get_tenant_with_holdings(
     connection: Connection, tenant_id: str, limit: int
 ) -> tuple[Tenant, Page[EnvironmentHolding]]:
-    """Return a tenant and the first page of its shares of environments, read consistently in one statement.
+    """Return a tenant and the first page of its environments, read consistently in one statement.
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
     """
@@ -141,7 +142,7 @@ _SELECT_WITH_HOLDINGS = (
 
 
 def list_resources(connection: Connection, holding_number: int, marker: str | None, limit: int) -> Page[Resource]:
-    """List the data sources in one tenant's share of an environment, ordered by name."""
+    """List the data sources that one tenant owns in one environment, ordered by name."""
     statement = sa.select(RESOURCES).where(RESOURCES.c.holding == holding_number).order_by(RESOURCES.c.name)
     if marker is not None:
         statement = statement.where(RESOURCES.c.name > marker)
@@ -170,9 +171,10 @@ def list_tenant_resources(
 def list_audit_entries(
     connection: Connection, tenant_id: str | None, marker: int | None, limit: int, *, include_purged: bool = True
 ) -> Page[AuditEntry]:
-    """List the audit trail of one tenant ID or of all, newest first.
+    """List the audit entries for one tenant, or for all tenants if ``tenant_id`` is None, newest first.
 
-    Without ``include_purged``, the trail of one ID starts after the last purge of a tenant with that ID.
+    A tenant ID can be reused after a purge. If ``include_purged`` is false, the entries of earlier tenants with the
+    given ID are omitted.
     """
     statement = sa.select(AUDIT).order_by(AUDIT.c.number.desc())
     if tenant_id is not None:
@@ -185,7 +187,7 @@ def list_audit_entries(
 
 
 def find_purge_time(connection: Connection, tenant_id: str) -> int | None:
-    """Return when a tenant with this ID was last purged, in microseconds since 1970, or None if none ever was."""
+    """Return the time when this tenant ID was last purged (microseconds since 1970), or None if it never was."""
     purge = _find_last_purge(connection, tenant_id)
     return None if purge is None else purge.time
 
@@ -217,7 +219,7 @@ def count_outbox_entries(connection: Connection) -> int:
 
 @dataclass(frozen=True)
 class ResourceLocation:
-    """The rows at a path. ``resource`` is None if the path names an environment."""
+    """The registry rows that a path refers to. ``resource`` is None if the path refers to an environment."""
 
     holding: EnvironmentHolding
     resource: Resource | None = None
@@ -226,8 +228,11 @@ class ResourceLocation:
 def locate(connection: Connection, path: ResourcePath) -> ResourceLocation:
     """Return the environment or data source at a path.
 
-    Raises ``ResourceMovedError`` if the tenant used to own it, ``ResourceNotFoundError`` if it never did, and the
-    errors of ``get_tenant``.
+    Raises:
+        ResourceMovedError: The resource was moved to another tenant.
+        ResourceNotFoundError: The tenant never owned the resource.
+        TenantNotFoundError: The tenant does not exist.
+        TenantDeletedError: The tenant is marked for deletion.
     """
     assert path.environment is not None
     tenant = get_tenant(connection, path.tenant)
@@ -239,7 +244,8 @@ def locate(connection: Connection, path: ResourcePath) -> ResourceLocation:
         raise ResourceNotFoundError(
             f"tenant {tenant.id!r} does not own {path.describe()}",
             hint=f"`configdb-sync tenant show {shlex.quote(tenant.id)}` lists what it owns, and"
-            " `configdb-sync tenant list` the other tenants; a move names the present owner first",
+            " `configdb-sync tenant list` lists all tenants. When moving data, specify the current owner"
+            " before the destination",
         )
     if location.holding.tenant != tenant.number:
         select_owner = sa.select(TENANTS.c.id).where(TENANTS.c.number == location.holding.tenant)
@@ -253,7 +259,7 @@ def locate(connection: Connection, path: ResourcePath) -> ResourceLocation:
 
 
 def get_data_source(connection: Connection, path: ResourcePath) -> Resource:
-    """Return the data source at a path. Raises the errors of ``locate``."""
+    """Return the data source at a path. Raises the same errors as ``locate``."""
     resource = locate(connection, path).resource
     assert resource is not None
     return resource
@@ -262,7 +268,8 @@ def get_data_source(connection: Connection, path: ResourcePath) -> Resource:
 def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAddress:
     """Return the address of a data source's documents in ConfigDB.
 
-    Raises ``ResourceNotFoundError`` if it has no definition, or is the bookkeeping, which no tenant may read.
+    Raises ``ResourceNotFoundError`` if the data source does not exist in ConfigDB yet. The same error is raised for
+    configdb-sync's internal bookkeeping data source, which tenants are not allowed to read.
     """
     if resource.definition is None or resource.name == BOOKKEEPING_DATA_SOURCE:
         raise ResourceNotFoundError(
@@ -272,7 +279,7 @@ def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAdd
 
 
 def _find_environment(connection: Connection, tenant: Tenant, environment_id: int) -> ResourceLocation | None:
-    """Return the tenant's share of an environment. If the tenant gave it away, return the new owner's share."""
+    """Locate a tenant's data in an environment. If the environment was moved, return the new owner's location."""
     holding = find_holding(connection, tenant.number, environment_id)
     if holding is not None and holding.is_live:
         return ResourceLocation(holding)
@@ -305,7 +312,7 @@ def _find_data_source(
 
 
 def _is_former_owner(connection: Connection, tenant: Tenant, resource: Resource) -> bool:
-    """Return whether the tenant gave a data source away, either by itself or as part of an environment."""
+    """Return whether a data source was moved away from the tenant, either individually or with its environment."""
     moved_alone = sa.select(FORMER_HOMES.c.tenant).where(
         FORMER_HOMES.c.tenant == tenant.number, FORMER_HOMES.c.resource == resource.number
     )

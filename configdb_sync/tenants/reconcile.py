@@ -1,7 +1,11 @@
-"""Make the components in ConfigDB match the owners in the registry, one environment at a time.
+"""Update ConfigDB to match the owners in the tenant registry, one environment at a time.
 
-The owner's component is created, attached to the environment, and then given its definitions. In this order every
-definition stays in the environment throughout, so readers never notice. All steps are idempotent.
+ConfigDB represents a data source as a *resource definition* inside a *component*. Each tenant has one component per
+environment.
+
+To change a definition's owner, the new owner's component is created and attached to the environment, and only then is
+the definition moved into it. The definition therefore never leaves the environment, and clients can read it at all
+times. All steps are idempotent.
 """
 
 from __future__ import annotations
@@ -36,7 +40,12 @@ from configdb_sync.tenants import ownership
 
 @dataclass(frozen=True)
 class DesiredOwners:
-    """An environment's home tenant and, for each tenant, the names of its definitions by ID."""
+    """The owners of an environment's data sources, according to the tenant registry.
+
+    Attributes:
+        home: The ID of the home tenant, which owns new data sources.
+        definitions: The data source names, keyed by tenant ID and then by resource definition ID.
+    """
 
     environment: int
     home: str | None
@@ -71,7 +80,7 @@ def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]
     component_by_definition = {
         definition.id: component.name
         for component in components
-        # On a server that cannot move definitions, an extra component is the right place for one.
+        # If the server cannot move definitions, leave the definitions in extra components where they are.
         if not environment.has_extra_component(component) or client.get_capabilities().supports_updates
         for definition in component.definitions
     }
@@ -120,18 +129,23 @@ def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, component
     home = owners.home
     address = DocumentAddress(owners.environment, (), BOOKKEEPING_DATA_SOURCE, bookkeeping_id, innermost=False)
     change = changes.update_document(client, address, lambda document: {**document, "tenant": home})
-    return [f"recorded {home!r} as the home tenant"] if change.changed_keys else []
+    return [f"recorded {home!r} as the home tenant (the default owner)"] if change.changed_keys else []
 
 
 def purge_definitions(
     client: ConfigDBClient, database: Database, environment_id: int, outbox_body: Mapping[str, Any], now: datetime
 ) -> list[str]:
-    """Delete a purged tenant's rules and definitions, and then its empty component. Return the actions taken.
+    """Delete a purged tenant's rules, resource definitions and component, and return the actions taken.
 
-    The sync records in the state ``database`` lose their secrets, and the runs their reports.
+    This also removes the secrets from the related sync records, and deletes the stored run reports.
 
-    ``outbox_body`` has the ``tenant`` ID, and ``definitions`` as pairs of ID and name. Servers may reuse IDs, so a
-    definition is only deleted if it still has that name and is in a tenant's component of that environment.
+    A server may reuse definition IDs. A definition is therefore deleted only if it still has the expected name and
+    belongs to a tenant component in this environment.
+
+    Args:
+        database: The state database.
+        outbox_body: The queued purge request. ``tenant`` is the tenant ID, and ``definitions`` is a list of
+            ``(ID, name)`` pairs.
     """
     component_name = format_component_name(outbox_body["tenant"], environment_id)
     definitions_by_id = {
@@ -182,23 +196,30 @@ def _delete_empty_component(client: ConfigDBClient, name: str) -> list[str]:
 
 
 def _is_tenant_component(component: Component, expected_name: str, environment: StoredEnvironment | None) -> bool:
-    """Return whether a component is the purged tenant's (``expected_name``) or another tenant's in the environment."""
+    """Return whether a component belongs to the purged tenant, or to another tenant in the same environment.
+
+    ``expected_name`` is the name of the purged tenant's component.
+    """
     if component.name == expected_name:
         return True
     # If a recent move has not reached ConfigDB yet, the definition is still in the former owner's component.
     if environment is None or not environment.has_component(component):
         return False
-    is_shortened_name = "~" in component.name  # Long names are cut, and end in ~ and a digest.
+    is_shortened_name = "~" in component.name  # Long names are truncated, and end in ~ and a digest.
     return component.name.endswith(f"/{environment.id}") or is_shortened_name
 
 
 def find_adoptable_definitions(
     client: ConfigDBClient, environment_id: int, owned_names: Collection[str]
 ) -> dict[str, int]:
-    """Return the IDs, by name, of the environment's definitions that have no owner, such as those of an older plugin.
+    """Return the IDs of an environment's unowned resource definitions, keyed by name.
 
-    Raises ``UnknownNameError`` if ConfigDB does not have the environment. Raises ``SettingsError`` if a definition is
-    shared with other environments, which would lose it to the tenant's component.
+    For example, definitions that an older plugin created have no owner.
+
+    Raises:
+        UnknownNameError: The environment does not exist in ConfigDB.
+        SettingsError: A definition is shared with other environments. Moving it to a tenant's component would remove it
+            from those environments.
     """
     environment = require_environment(client, environment_id)
     environments_by_component: dict[int, list[int]] = {}
@@ -219,7 +240,7 @@ def find_adoptable_definitions(
             id_list = ", ".join(map(str, [environment_id, *other_environment_ids]))
             raise SettingsError(
                 f"component {component.name!r} is shared by environments {id_list},"
-                " so its data sources cannot be adopted",
+                " so its data sources cannot be assigned to a tenant",
                 hint="give each environment a separate component first",
             )
         definition_ids |= {definition.name: definition.id for definition in definitions}

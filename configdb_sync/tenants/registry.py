@@ -1,7 +1,7 @@
-"""The registry of tenants and what they own (T1-T11).
+"""The registry of tenants and their data sources (T1-T11).
 
-``Registry`` exposes the functions of ``lifecycle``, ``ownership``, ``moves`` and ``queries`` as methods. A method that
-changes something takes a ``ChangeInfo`` first and runs in one transaction.
+``Registry`` exposes the functions in the ``lifecycle``, ``ownership``, ``moves`` and ``queries`` modules as methods.
+Each method that writes takes a ``ChangeInfo`` as its first argument and runs in one transaction.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def _wrap_query(function: Callable[Concatenate[Connection, P], T]) -> Callable[C
 
 
 class Registry:
-    """Tenants and what they own. Thread-safe; all state is in the database.
+    """Reads and updates the tenants and their data sources. Thread-safe, because all state is in the database.
 
     A move preview lists up to ``max_listed`` environments and data sources, and summarizes larger moves.
     """
@@ -74,7 +74,7 @@ class Registry:
     def preview_move(
         self, path: ResourcePath, destination_id: str, revisions: DataRevisions | None = None
     ) -> MovePreview:
-        """Return what a move would affect. See ``moves.preview_move`` for the errors."""
+        """Return the resources that a move would affect. See ``moves.preview_move`` for the errors."""
         return self.read(
             lambda connection: moves.preview_move(connection, path, destination_id, revisions or {}, self._max_listed)
         )
@@ -87,7 +87,7 @@ class Registry:
         check_preconditions: Callable[[MovePreview], None] | None = None,
         revisions: DataRevisions | None = None,
     ) -> int:
-        """Move all of ``paths`` to another tenant, or none of them. Return the number of data sources moved.
+        """Atomically move the resources at ``paths`` to another tenant. Return the number of data sources moved.
 
         See ``moves.move`` for ``check_preconditions`` and the errors.
         """

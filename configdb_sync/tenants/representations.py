@@ -1,4 +1,4 @@
-"""The JSON representations that the tenant API and the status share (T2, S1)."""
+"""The JSON representations that are used by both the tenant API and the status reports (T2, S1)."""
 
 from __future__ import annotations
 
@@ -49,7 +49,10 @@ class DataSourceView(ResourceBody, kw_only=True):
 
 
 def format_microseconds(microseconds: int) -> str:
-    """Format microseconds since 1970 as ISO 8601 in UTC, always with six decimals so that the texts sort by time."""
+    """Format microseconds since 1970 as an ISO 8601 time in UTC.
+
+    The result always has six decimal places, so that the strings sort chronologically.
+    """
     return from_microseconds(microseconds).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 

@@ -34,7 +34,10 @@ class TenantInfo(_StatusInfo, frozen=True, kw_only=True):
 
 
 class TenantEnvironment(_StatusInfo, frozen=True, kw_only=True):
-    """A tenant's share of an environment. If ``home`` is set, the environment's new data sources go to this tenant."""
+    """The part of an environment that one tenant owns.
+
+    If ``home`` is true, the environment's new data sources are assigned to this tenant.
+    """
 
     environment: int
     home: bool
@@ -55,13 +58,13 @@ class TenantDetails(TenantInfo, frozen=True, kw_only=True):
 
 
 class TenantEnvironmentDetails(TenantEnvironment, frozen=True, kw_only=True):
-    """A tenant's share of an environment, and its data sources."""
+    """The part of an environment that one tenant owns, including the list of data sources."""
 
     data_sources: list[TenantDataSource]
 
 
 class TenantAuditEntry(msgspec.Struct, frozen=True, kw_only=True):
-    """An entry of the audit trail. ``path`` names the resource below the tenant, if any."""
+    """An entry in the audit trail. ``path`` identifies the affected environment or data source, if any."""
 
     number: int
     time: datetime
@@ -75,7 +78,7 @@ class TenantAuditEntry(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MetadataChange(msgspec.Struct, frozen=True):
-    """A changed metadata key. ``before`` is None for a new key, and ``after`` for a removed one."""
+    """A changed metadata key. ``before`` is None if the key was added, and ``after`` is None if it was removed."""
 
     key: str
     before: str | None
@@ -83,7 +86,12 @@ class MetadataChange(msgspec.Struct, frozen=True):
 
 
 class TenantDeletion(msgspec.Struct, frozen=True):
-    """The environments in which a deleted tenant's data sources stop syncing, and how long it can be recovered."""
+    """The result of marking a tenant for deletion.
+
+    Attributes:
+        environments: The environments in which the tenant's data sources are no longer synced.
+        recoverable_until: The time until which the tenant can be recovered.
+    """
 
     environments: list[TenantEnvironment]
     recoverable_until: datetime
@@ -98,10 +106,14 @@ class OutboxResult(msgspec.Struct, frozen=True):
 
 
 class TenantTransfer(msgspec.Struct, frozen=True):
-    """The data sources that a tenant receives, by environment, and what was done in ConfigDB as a result.
+    """The result of moving or adopting data sources.
 
-    ``home_environments`` are those whose home moves too. ``busy_environments`` are those in which a run is in progress;
-    only a dry run can have any.
+    Attributes:
+        data_sources: The names of the transferred data sources, keyed by environment ID.
+        configdb_changes: The resulting changes in ConfigDB.
+        home_environments: The environments whose future data sources will also belong to the new owner.
+        busy_environments: The environments in which a sync is in progress. This list is always empty except in a dry
+            run, because a sync prevents the move.
     """
 
     data_sources: dict[int, list[str]]
@@ -111,7 +123,7 @@ class TenantTransfer(msgspec.Struct, frozen=True):
 
 
 class TenantPurge(msgspec.Struct, frozen=True):
-    """The IDs of the purged tenants, and what was done in ConfigDB as a result."""
+    """The IDs of the purged tenants, and the resulting changes in ConfigDB."""
 
     tenant_ids: list[str]
     configdb_changes: list[OutboxResult]
@@ -139,7 +151,7 @@ def build_tenant_info(tenant: Tenant) -> TenantInfo:
 
 
 def build_tenant_environment(holding: EnvironmentHolding) -> TenantEnvironment:
-    """Return the public description of a tenant's share of an environment."""
+    """Return the public description of the part of an environment that a tenant owns."""
     return TenantEnvironment(
         **_build_status_fields(holding),
         environment=holding.environment,

@@ -1,6 +1,8 @@
-"""The registry's rows as values, and the transaction that locks, counts and audits them.
+"""Data classes for the tenant registry's rows, and the transaction class that is used to change them.
 
-Each row stores a status (S1-S3). The status of a tenant or an environment is derived from what it holds.
+There is a row for each tenant, each data source and each *holding*, which is the set of data sources that one tenant
+owns in one environment. Every row stores a status (S1-S3). The status of a tenant or holding is derived from its data
+sources.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ IS_LIVE = sa.or_(HOLDINGS.c.home, HOLDINGS.c.size > 0)
 
 @dataclass(frozen=True)
 class ChangeInfo:
-    """Who makes a change, from where, in which request, and when (microseconds since 1970, UTC)."""
+    """The audit information for a change: its actor, origin, request ID and time (microseconds since 1970, UTC)."""
 
     actor: str
     origin: str
@@ -91,7 +93,10 @@ class Tenant(StatusRow):
 
 @dataclass(frozen=True)
 class EnvironmentHolding(StatusRow):
-    """A tenant's share of one environment. If ``home`` is set, the environment's new data sources go to this tenant."""
+    """The set of data sources that one tenant owns in one environment.
+
+    If ``home`` is true, the environment's new data sources are assigned to this tenant.
+    """
 
     tenant: int
     environment: int
@@ -100,16 +105,19 @@ class EnvironmentHolding(StatusRow):
 
     @property
     def is_live(self) -> bool:
-        """Whether the API shows this share: it has data sources, or it receives the environment's new ones."""
+        """Whether the API lists this holding, which requires that it has data sources or that ``home`` is true."""
         return self.home or self.counts.size > 0
 
 
 @dataclass(frozen=True)
 class Resource(StatusRow):
-    """A data source.
+    """A data source in the tenant registry.
 
-    ``definition`` is its ID in ConfigDB, ``run`` the run that is processing it, and ``entered`` the version of the
-    holding at which it joined.
+    Attributes:
+        holding: The row number of the ``EnvironmentHolding`` that contains the data source.
+        definition: The ID of its resource definition in ConfigDB.
+        entered: The holding's version at the time when the data source was added to it.
+        run: The ID of the sync run that is processing the data source, if any.
     """
 
     holding: int
@@ -128,7 +136,7 @@ def _parse_status(value: str | None) -> Status | None:
 
 
 def parse_tenant(row: Sequence[Any]) -> Tenant:
-    """Convert a row of the ``tenants`` table."""
+    """Convert a row of the ``tenants`` table to a ``Tenant``."""
     (
         number,
         tenant_id,
@@ -165,7 +173,7 @@ def parse_tenant(row: Sequence[Any]) -> Tenant:
 
 
 def parse_holding(row: Sequence[Any]) -> EnvironmentHolding:
-    """Convert a row of the ``tenant_holdings`` table."""
+    """Convert a row of the ``tenant_holdings`` table to an ``EnvironmentHolding``."""
     number, tenant, environment, home, size, active, build, error, status, details, *tracking_columns = row
     version, tag, created_at, updated_at = tracking_columns
     shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
@@ -173,7 +181,7 @@ def parse_holding(row: Sequence[Any]) -> EnvironmentHolding:
 
 
 def parse_resource(row: Sequence[Any]) -> Resource:
-    """Convert a row of the ``tenant_resources`` table."""
+    """Convert a row of the ``tenant_resources`` table to a ``Resource``."""
     number, holding, environment, name, definition, entered, run, status, details, *tracking_columns = row
     version, tag, created_at, updated_at = tracking_columns
     shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
@@ -181,7 +189,7 @@ def parse_resource(row: Sequence[Any]) -> Resource:
 
 
 def find_tenant(connection: Connection, tenant_id: str) -> Tenant | None:
-    """Return a tenant, even one marked for deletion, or None."""
+    """Return a tenant, or None if it does not exist. Tenants that are marked for deletion are included."""
     row = connection.execute(_SELECT_TENANT, {"tenant": tenant_id}).first()
     return None if row is None else parse_tenant(row)
 
@@ -210,7 +218,7 @@ def require_undeleted_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
 
 
 def find_holding(connection: Connection, tenant_number: int, environment_id: int) -> EnvironmentHolding | None:
-    """Return a tenant's share of an environment, even an empty one, or None."""
+    """Return a tenant's holding in an environment, or None if it does not exist. The holding may be empty."""
     row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment_id}).first()
     return None if row is None else parse_holding(row)
 
@@ -221,13 +229,13 @@ _SELECT_HOLDING = sa.select(HOLDINGS).where(
 
 
 def find_live_holdings(connection: Connection, tenant_number: int) -> list[EnvironmentHolding]:
-    """Return a tenant's shares of environments, ordered by environment, omitting those that are not ``is_live``."""
+    """Return the environments in which a tenant owns data sources or is the home tenant, ordered by ID."""
     statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant_number, IS_LIVE).order_by(HOLDINGS.c.environment)
     return [parse_holding(row) for row in connection.execute(statement)]
 
 
 def find_resource(connection: Connection, environment_id: int, name: str) -> Resource | None:
-    """Return a data source of any owner, or None. Names are unique within an environment."""
+    """Find a data source by name, regardless of its owner, or return None. Names are unique within an environment."""
     row = connection.execute(_SELECT_RESOURCE, {"environment": environment_id, "name": name}).first()
     return None if row is None else parse_resource(row)
 
@@ -238,11 +246,14 @@ _SELECT_RESOURCE = sa.select(RESOURCES).where(
 
 
 def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> StatusUpdate:
-    """Return the worst status among what a tenant or a holding contains, with details (S1)."""
+    """Return the aggregate status and details for a tenant or for one of its environments (S1).
+
+    The aggregate status is the worst status of any resource that ``owner`` contains.
+    """
     counted_status = owner.counts.status, owner.counts.details
     if isinstance(owner, EnvironmentHolding):
         return counted_status
-    # A driver may have given an environment a worse status than its data sources have.
+    # A status driver may have reported a worse status for an environment than for any of its data sources.
     is_worse = HOLDINGS.c.status.in_(list_worse_statuses(owner.counts.status))
     statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == owner.number, IS_LIVE, is_worse)
     environment_statuses = [
@@ -253,7 +264,7 @@ def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) ->
 
 
 RECONCILE, PURGE = "align", "purge"
-"""The kinds of outbox entries, as they are stored."""
+"""The stored names of the two kinds of queued ConfigDB change (outbox entry)."""
 
 
 @dataclass(frozen=True)
@@ -270,7 +281,7 @@ class RegistryTransaction:
         return self.change.time
 
     def lock_tenants(self, tenant_ids: Iterable[str]) -> dict[str, Tenant]:
-        """Lock tenants until the transaction ends. What a tenant owns may only change under this lock."""
+        """Lock tenants until the transaction ends. Hold this lock whenever you change a tenant's resources."""
         return {tenant.id: tenant for tenant in self._lock_tenants_where(TENANTS.c.id.in_(list(tenant_ids)))}
 
     def lock_tenant(self, tenant_id: str) -> Tenant | None:
@@ -287,7 +298,7 @@ class RegistryTransaction:
         return [parse_tenant(row) for row in self.connection.execute(statement)]
 
     def ensure_holding(self, tenant: Tenant, environment_id: int) -> EnvironmentHolding:
-        """Return a tenant's share of an environment, creating an empty one if necessary."""
+        """Return a tenant's holding in an environment, creating an empty holding if necessary."""
         holding = find_holding(self.connection, tenant.number, environment_id)
         if holding is not None:
             return holding
@@ -297,10 +308,10 @@ class RegistryTransaction:
         return parse_holding(self.connection.execute(statement.returning(HOLDINGS)).one())
 
     def add_counts(self, owner: Tenant | EnvironmentHolding, delta: StatusCounts, **columns: object) -> None:
-        """Add ``delta`` to the counters of a locked tenant or one of its holdings, and set any other ``columns``.
+        """Add ``delta`` to the status counters of a tenant or holding, and set any additional ``columns``.
 
-        ``owner`` must be up to date, because the new counters are computed from it. Update a tenant after its
-        holdings, because its status follows from theirs.
+        The tenant must be locked. ``owner`` must be up to date, because the new counters are computed from it. Update
+        the holdings before their tenant, because the tenant's status is derived from them.
         """
         table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
         counts = owner.counts + delta
@@ -329,7 +340,7 @@ class RegistryTransaction:
         )
 
     def add_outbox_entry(self, environment_id: int, kind: str = RECONCILE, body: Any = None) -> None:
-        """Add an outbox entry, which changes ConfigDB after this transaction has committed."""
+        """Queue a change that will be applied to ConfigDB after this transaction has committed."""
         self.connection.execute(
             sa.insert(OUTBOX).values(
                 kind=kind, environment=environment_id, body=json.dumps(body), created_at=self.time, tries=0

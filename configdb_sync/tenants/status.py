@@ -1,4 +1,4 @@
-"""The status of resources and how it is aggregated (S1-S3)."""
+"""The status of tenants, environments and data sources, and the rules for aggregating it (S1-S3)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ StatusName = Literal["ACTIVE", "BUILD", "ERROR"]
 
 
 class Status(StrEnum):
-    """The status of a resource, with the values that are stored (S5). An unknown status is None."""
+    """The status of a resource, as stored in the database (S5). An unknown status is None."""
 
     ACTIVE = "active"
     BUILD = "build"
@@ -26,22 +26,22 @@ _BEST_TO_WORST = (None, Status.ACTIVE, Status.BUILD, Status.ERROR)
 
 
 def list_worse_statuses(status: Status | None) -> list[Status]:
-    """Return the statuses that outweigh ``status`` in an aggregate (S1)."""
+    """Return the statuses that are worse than ``status`` (S1)."""
     return [worse for worse in _BEST_TO_WORST[_BEST_TO_WORST.index(status) + 1 :] if worse is not None]
 
 
 def select_worst(*updates: StatusUpdate) -> StatusUpdate:
-    """Return the first of the updates with the worst status."""
+    """Return the update with the worst status. If there is a tie, return the first of them."""
     return max(updates, key=lambda update: _BEST_TO_WORST.index(update[0]))
 
 
 def format_status(status: Status | None) -> StatusName | None:
-    """Return the status as the API spells it."""
+    """Return the uppercase status name that the API uses, such as ``ACTIVE``."""
     return None if status is None else cast("StatusName", status.name)
 
 
 def truncate_details(details: str | None) -> str | None:
-    """Return details that can be stored: at most 4096 characters, and without NUL or surrogates (S3)."""
+    """Prepare status details for storage: replace NULs and surrogates, and truncate to 4096 characters (S3)."""
     if not details:
         return None
     details = details.replace("\0", "\ufffd").encode("utf-8", "replace").decode("utf-8")
@@ -61,7 +61,7 @@ class StatusCounts:
 
     @property
     def status(self) -> Status | None:
-        """The aggregate status: ERROR if any data source has it, else BUILD, else ACTIVE, else None (S1)."""
+        """The worst status of any data source. From worst to best, the order is ERROR, BUILD, ACTIVE, None (S1)."""
         if self.error:
             return Status.ERROR
         if self.build:
@@ -70,7 +70,10 @@ class StatusCounts:
 
     @property
     def details(self) -> str | None:
-        """A summary of the counts behind the aggregate status. A data source that no node has is unused."""
+        """A summary of the counts, such as ``data sources: 5 in sync, 2 unused``.
+
+        A data source is unused if its file does not exist on any node.
+        """
         status = self.status
         if status is None:
             return None

@@ -1,4 +1,4 @@
-"""Poll the status drivers in order, with throttling and deadlines, and store what changed (S6, S7)."""
+"""Poll the status drivers in order, with throttling and deadlines, and store any status changes (S1, S6, S7)."""
 
 from __future__ import annotations
 
@@ -34,12 +34,15 @@ from configdb_sync.tenants.status_drivers import GuardedDriver, StatusContext, S
 log = logging.getLogger(__name__)
 
 MAX_POLLED_RESOURCES = 500
-"""The most data sources, and the most environments, that one request polls. The others rely on what runs report."""
+"""The maximum number of data sources that one request polls. The same limit applies to environments.
+
+Resources beyond the limit keep the status that sync runs report.
+"""
 SUSPEND_SECONDS = 30.0
 """How long a driver is skipped after it failed or hung."""
 _MAX_CACHED_PATHS = 100_000
 _MAX_CLOCK_SKEW_MICROSECONDS = 60 * MICROSECONDS_PER_SECOND
-"""A poll time further in the future than this was stored before a clock was set back."""
+"""How far in the future a stored poll time may be. A later time is ignored, because the clock was set back."""
 _PRUNE_SECONDS = 3600.0
 
 
@@ -92,10 +95,13 @@ class DriverChain:
         return is_fresh
 
     def _refresh_if_due(self, path: ResourcePath) -> tuple[bool, float]:
-        """Poll unless another process just did. Return whether the last poll succeeded, and its age in seconds."""
+        """Poll the status drivers for a path, unless another process has polled them recently.
+
+        Return whether the latest poll succeeded, and its age in seconds.
+        """
         if not self._max_age:
             return self._refresh_path(path), 0.0
-        # Check that the path exists first, so that made-up paths get no row in the throttle's table.
+        # Check that the path exists first, so that nonexistent paths do not add rows to the throttle table.
         if path.environment is None:
             self._registry.get_tenant(path.tenant)
         else:
@@ -109,9 +115,10 @@ class DriverChain:
         return is_fresh, 0.0
 
     def _refresh_path(self, path: ResourcePath) -> bool:
-        """Poll the drivers for a path and all below it, bottom up. Return whether all remote drivers responded."""
+        """Poll the status drivers for a resource and its children. Return whether all remote drivers responded."""
         registry = self._registry
-        # Each level is read after the one below it has been stored, because that changes its status and version.
+        # Process data sources, then environments, then the tenant. Read each parent only after storing its children,
+        # because storing them changes the parent's status and version.
         if path.environment is None:
             number = registry.get_tenant(path.tenant).number
             resources = registry.list_tenant_resources(number, None, MAX_POLLED_RESOURCES).items
@@ -135,7 +142,7 @@ class DriverChain:
             contexts.append(StatusContext(path, resource.status, resource.details, resource.definition, resource.run))
         results, is_fresh = self._poll_drivers(contexts, "data_source")
         updates_by_environment: dict[int, dict[str, StatusUpdate]] = defaultdict(dict)
-        # Only overwrite the versions that were read: a status that a run has reported since then is newer.
+        # Update only the rows that are unchanged since they were read, because a sync may have stored a newer status.
         versions: dict[int, dict[str, int]] = defaultdict(dict)
         for resource, result in zip(resources, results, strict=True):
             if (result.status, truncate_details(result.details)) != (resource.status, resource.details):
@@ -151,7 +158,7 @@ class DriverChain:
         contexts = [StatusContext(path, row.status, row.details) for path, row in rows.items()]
         results, is_fresh = self._poll_drivers(contexts, resource_kind)
         for row, result in zip(rows.values(), results, strict=True):
-            # No driver can make a parent look better than what it holds (S1).
+            # A driver cannot give a parent a better status than its children have.
             update = select_worst((result.status, truncate_details(result.details)), self._registry.derive_status(row))
             if update != (row.status, row.details):
                 self._registry.set_aggregate_status(self._build_change_info(), row, update)
@@ -180,7 +187,8 @@ class DriverChain:
                 is_fresh = is_fresh and driver.local
             contexts = [*results, *unpolled_contexts]
             fully_polled_count = min(fully_polled_count, len(results))
-        # The stored status may be the word of the very driver that is now silent, so it must not improve (S7).
+        # If a driver did not respond for a resource, do not improve the stored status. That driver may be the one that
+        # reported the problem.
         for index in range(fully_polled_count, len(contexts)):
             if stored_contexts[index].status in list_worse_statuses(contexts[index].status):
                 contexts[index] = stored_contexts[index]
@@ -206,14 +214,17 @@ class PollClaim:
 
 @dataclass
 class PollThrottle:
-    """Limits how often all processes together poll a path, using one database row per path (S6). Thread-safe."""
+    """Limits how often a resource's status is polled across all processes (S6).
+
+    The time of the last poll is stored in one database row per resource path. This class is thread-safe.
+    """
 
     database: Database
     clock: Clock
     _pruned_at: float = field(default=0.0, repr=False)
 
     def acquire(self, path: ResourcePath, max_age: float) -> PollClaim:
-        """Claim the next poll of a path, unless the last one was less than ``max_age`` seconds ago."""
+        """Claim the next poll of a path, unless the last poll was less than ``max_age`` seconds ago."""
         now, path_digest = read_microseconds(self.clock), _hash_path(path)
         is_due = sa.or_(
             STATUS_POLLS.c.polled_at <= now - int(max_age * MICROSECONDS_PER_SECOND),

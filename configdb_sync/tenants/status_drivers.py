@@ -1,6 +1,10 @@
-"""Status drivers (S6): plugins, loaded by entry point, that each refine the status reported by the previous one.
+"""Status drivers, which determine the status of tenants, environments and data sources (S6).
 
-Drivers are trusted code in the service's process. Each call has a time limit, and any exception is a failure (R6).
+Drivers are plugins that are loaded from entry points. They run in order, and each driver can change the status that the
+previous driver reported.
+
+Drivers run as trusted code in the tenant service's process. Each call has a time limit, and any exception is treated as
+a driver failure (R6).
 """
 
 from __future__ import annotations
@@ -37,11 +41,14 @@ from configdb_sync.tenants.status import Status, StatusUpdate
 ENTRY_POINT_GROUP = "configdb_sync.status_drivers"
 DEFAULT_DRIVERS = ("sync", "configdb")
 DRIVER_DIRECTORY = Path("/etc/configdb-sync/drivers")
-"""Where an operator puts drivers' packages. An upgrade replaces the plugin's own Python, but leaves this alone."""
+"""The directory in which operators install driver packages.
+
+Unlike the plugin's bundled Python installation, this directory is preserved during an upgrade.
+"""
 
 MAX_DEADLINE_SECONDS = 60.0
 MAX_CONCURRENT_POLLS = 4
-"""The most threads per driver, including those that hang."""
+"""The maximum number of threads per driver, including hung threads."""
 _LOAD_SECONDS = 30.0
 _DEFINITION_CACHE_SECONDS = 5.0
 _MAX_CACHED_ENVIRONMENTS = 1000
@@ -53,7 +60,7 @@ Result = TypeVar("Result")
 class StatusContext:
     """The status of a tenant, environment or data source, as stored or as changed by earlier drivers.
 
-    For a data source, ``definition`` is its ID in ConfigDB and ``run`` the run that is processing it.
+    For a data source, ``definition`` is its ID in ConfigDB and ``run`` is the sync run that is processing it.
     """
 
     path: ResourcePath
@@ -69,7 +76,7 @@ class StatusContext:
 
 @dataclass(frozen=True)
 class DriverServices:
-    """The argument of a driver's constructor."""
+    """The database, ConfigDB client and clock that are passed to a driver's constructor."""
 
     database: Database
     get_client: Callable[[], ConfigDBClient]
@@ -77,12 +84,18 @@ class DriverServices:
 
 
 class StatusDriver:
-    """Base class for status drivers. Each ``get_*`` method returns its context, or ``context.with_status(...)``.
+    """Base class for status drivers.
 
-    A driver needs the three ``get_*`` methods, but does not have to inherit from this class. Each poll runs in a new
-    thread and may take ``deadline`` seconds. A driver that takes longer, raises, exits or returns anything else is
-    ignored for that poll. Set ``local = False`` if the driver uses the network: when it fails, responses are then
-    marked as possibly stale.
+    A driver must implement the three ``get_*`` methods, but does not have to inherit from this class. Each method
+    returns either the unchanged ``context`` or ``context.with_status(...)``.
+
+    Each poll runs in a new thread. If a driver times out, raises an exception, exits or returns an invalid value, it is
+    ignored for that poll.
+
+    Attributes:
+        local: Set this to False if the driver uses the network. When such a driver fails, API responses are marked as
+            possibly stale.
+        deadline: The time limit for one poll, in seconds.
     """
 
     local = True
@@ -99,7 +112,7 @@ class StatusDriver:
         return context
 
     def get_environment_status(self, context: StatusContext) -> StatusContext:
-        """Return the status of a tenant's share of an environment."""
+        """Return the status of the part of an environment that the tenant owns."""
         return context
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
@@ -108,19 +121,20 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """Reports the status that runs have recorded, and detects runs that died (S8).
+    """Reports the status that sync runs have recorded, and detects runs that crashed (S8).
 
-    It discards the status that it receives, so what a later driver has said lasts only while that driver repeats it.
+    This driver ignores the incoming status. As a result, a status set by a later driver in the chain is reset at the
+    next poll, unless that driver reports it again.
     """
 
     def __init__(self, services: DriverServices) -> None:
         super().__init__(services)
         self._runs = RunStore(services.database, services.clock)
-        # Cache for one poll only: an older state would revert what a run has reported since.
+        # Cache for one poll only, because stale data would overwrite a status that a sync has reported since.
         self._poll_cache = threading.local()
 
     def begin(self) -> None:
-        """Discard the states of the previous poll."""
+        """Clear the data that was cached during the previous poll."""
         self._poll_cache.states = {}
 
     def get_tenant_status(self, context: StatusContext) -> StatusContext:
@@ -132,7 +146,10 @@ class SyncDriver(StatusDriver):
         return self._with_derived_status(context)
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return the recorded status of a data source. One that has no record and no run has no status."""
+        """Return the status that sync runs have recorded for a data source.
+
+        The status is None if nothing is recorded and no run is processing the data source.
+        """
         environment, name = context.path.environment, context.path.data_source
         assert environment is not None
         cache: dict[int, Mapping[str, SourceState]] = getattr(self._poll_cache, "states", {})
@@ -159,11 +176,11 @@ class SyncDriver(StatusDriver):
         try:
             return context.with_status(*self.services.database.read(read_status))
         except TenantError:
-            return context  # It has just been moved or deleted, which is no failure of this driver.
+            return context  # The resource was just moved or deleted. This is not a driver failure.
 
 
 class ConfigDBDriver(StatusDriver):
-    """Checks that ConfigDB is available and still has each definition."""
+    """Checks that ConfigDB is available and still contains each data source's resource definition."""
 
     local = False
 
@@ -182,7 +199,7 @@ class ConfigDBDriver(StatusDriver):
             return context
         with self._lock:
             definition_ids = self._definition_ids.get(environment, frozenset())
-        # The cache only proves that a definition exists: a missing one may have been created since.
+        # On a cache miss, query ConfigDB again, because the definition may have been created recently.
         if context.definition not in definition_ids:
             definition_ids = self._fetch_definition_ids(environment)
             with self._lock:
@@ -250,7 +267,7 @@ def _add_to_import_path(directory: Path) -> None:
                 f"the status drivers are not loaded, because another user can change {path}",
                 hint=f"check its content, then run `chown -R root {path}` and `chmod -R go-w {path}`",
             )
-    # It comes last, so that a driver's libraries cannot replace those of the service.
+    # Append the directory, so that a driver's libraries cannot shadow the service's libraries.
     if str(directory) not in sys.path:
         sys.path.append(str(directory))
 
@@ -284,9 +301,10 @@ class GuardedDriver:
         self.deadline = float(getattr(driver, "deadline", StatusDriver.deadline))
 
     def poll(self, resource_kind: str, contexts: Sequence[StatusContext]) -> tuple[list[StatusContext], str | None]:
-        """Return the driver's results for resources of one kind, and the reason if it failed.
+        """Poll the driver for resources of one kind, and return ``(results, failure)``.
 
-        After a failure, there are results for only the first few contexts.
+        On success, ``failure`` is None. Otherwise, it describes the problem, and ``results`` covers only the contexts
+        that were processed before the failure.
         """
         if not self._slots.acquire(timeout=self.deadline):
             return [], f"{MAX_CONCURRENT_POLLS} earlier polls are still running"
@@ -318,13 +336,13 @@ def _start_thread(function: Callable[[], Result]) -> Future[Result]:
 
     try:
         threading.Thread(target=copy_context().run, args=(run,), daemon=True).start()
-    except RuntimeError as error:  # The process may start no more threads.
+    except RuntimeError as error:  # The process has reached its thread limit.
         future.set_exception(error)
     return future
 
 
 def _wait_for_failure(future: Future[Any], seconds: float) -> str | None:
-    """Return why a call of a driver failed, or None if it succeeded in time."""
+    """Wait for a driver call, and return the reason for its failure, or None if it succeeded in time."""
     try:
         error = future.exception(seconds)
     except TimeoutError:
@@ -336,7 +354,11 @@ def _wait_for_failure(future: Future[Any], seconds: float) -> str | None:
 
 
 def validate_driver_result(context: StatusContext, result: object) -> StatusContext:
-    """Return a driver's result. Raises ``InvalidDriverError`` unless it differs only in status and details."""
+    """Validate and return a driver's result.
+
+    Raises ``InvalidDriverError`` if the result has the wrong type, or changes anything other than the status and
+    details.
+    """
     if not isinstance(result, StatusContext):
         raise InvalidDriverError(f"the driver returned {type(result).__name__}, not a StatusContext")
     if not (result.status is None or isinstance(result.status, Status)):
@@ -344,7 +366,9 @@ def validate_driver_result(context: StatusContext, result: object) -> StatusCont
             f"the driver returned {type(result.status).__name__} for a status, not a Status or None"
         )
     if not (result.details is None or isinstance(result.details, str)):
-        raise InvalidDriverError(f"the driver returned {type(result.details).__name__} for details, not text or None")
+        raise InvalidDriverError(
+            f"the driver returned {type(result.details).__name__} for details, not a string or None"
+        )
     updated_context = context.with_status(result.status, result.details)
     if result != updated_context:
         raise InvalidDriverError("the driver changed more than the status and details")

@@ -1,4 +1,8 @@
-"""The registry updates of a run: create the home tenant, register data sources and report their status (S8)."""
+"""Update the tenant registry during a sync run (S8, T16).
+
+A sync creates the environment's home tenant if necessary, assigns new data sources to that tenant, and records the
+status of each data source.
+"""
 
 from __future__ import annotations
 
@@ -25,12 +29,15 @@ from configdb_sync.tenants.status import Status, StatusUpdate
 log = logging.getLogger(__name__)
 
 _OWNER_CACHE_SECONDS = 1.0
-"""How long a run reuses the owners that it read, so that it does not query them for every document."""
+"""How long a sync caches the data source owners, to avoid querying them for every document."""
 
 
 @dataclass
 class TaskOwners:
-    """Implements ``Owners`` for one run, which ``author`` started. Thread-safe."""
+    """Implements the ``Owners`` interface for one sync run, using the tenant registry. Thread-safe.
+
+    ``author`` is the user who started the run.
+    """
 
     registry: Registry
     clock: Clock
@@ -44,15 +51,18 @@ class TaskOwners:
         )
 
     def get_home_tenant(self, environment: int, recorded: str | None, setting: str) -> str:
-        """Return the tenant that receives an environment's new data sources.
+        """Return the ID of the tenant that owns an environment's new data sources.
 
-        The registry's choice comes first, then ``recorded`` (from ConfigDB) unless that tenant was purged, and then
-        ``setting`` (from the settings).
+        The first available value is used:
+
+        1. The home tenant in the registry.
+        2. The tenant stored in ConfigDB (``recorded``), unless that tenant was purged.
+        3. The ``tenant`` setting (``setting``).
         """
         home = self.registry.find_home_tenant(environment)
         if home is not None:
             return home.id
-        # A new tenant with the ID of the purged one must not inherit its environments (T16).
+        # A new tenant that reuses a purged tenant's ID must not inherit the purged tenant's environments.
         if recorded is None or self.registry.find_purge_time(recorded) is not None:
             return setting
         return recorded
@@ -60,7 +70,7 @@ class TaskOwners:
     def check(self, environment: int, data_source: str, home: str) -> None:
         """Raise ``ConfigDBSyncError`` if a data source has an invalid name, or its owner is marked for deletion.
 
-        A data source that has no owner yet counts as owned by the tenant ``home``.
+        If the data source has no owner yet, the ``home`` tenant is treated as its owner.
         """
         paths.validate_data_source(data_source)
         with self._lock:
@@ -98,7 +108,7 @@ class TaskOwners:
             try:
                 definition_ids[paths.validate_data_source(name)] = definition_id
             except InvalidNameError:
-                continue  # check() reports it for each document.
+                continue  # check() reports the invalid name for each document.
         if self.registry.is_registered(environment, definition_ids):
             return
 
@@ -117,7 +127,10 @@ class TaskOwners:
         self._store_statuses(environment)
 
     def mark_run_finished(self, environment: int) -> None:
-        """Set each data source to ACTIVE or ERROR as the run recorded it, or to no status if it has no record."""
+        """Set each data source's status to ACTIVE or ERROR, according to the sync results.
+
+        The status is cleared for data sources that have no recorded result.
+        """
         self._run_id = None
         self._store_statuses(environment)
 
@@ -125,7 +138,7 @@ class TaskOwners:
         return dict.fromkeys(data_sources, (Status.BUILD, f"run {self._run_id} is in progress"))
 
     def _store_statuses(self, environment_id: int) -> None:
-        """Store BUILD for the environment's data sources during a run, and their recorded results afterwards."""
+        """Store the status of each data source: BUILD during a sync, and the recorded result afterwards."""
         try:
             data_sources = self.registry.read_owned_definition_ids(environment_id)
             updates = self._build_running_updates(data_sources)

@@ -6,13 +6,17 @@ from configdb_sync.tenants.rows import Tenant
 
 
 def derive_token(key: bytes, tenant: Tenant | None) -> str:
-    """Return a tenant's token. It is computed from the key and the tenant's row, so it does not have to be stored.
+    """Compute a tenant's token from the secret key and the tenant's row, so that it does not have to be stored.
 
-    A later tenant with the same ID gets another token. Its row number differs because a database never reuses one, and
-    its creation time differs even if the database was rebuilt or restored in between. Replacing the token changes it
-    too, as an ID contains no slash.
+    A new tenant that reuses an ID receives a different token, because the input includes the row number and the
+    creation time. A database never reuses a row number, and the creation time differs even if the database was rebuilt
+    or restored.
 
-    For None, the result is a token that nobody was given, so that an unknown tenant is refused like a wrong token.
+    After a token replacement, the replacement time is appended to the input with a slash. This is unambiguous, because
+    tenant IDs cannot contain slashes.
+
+    If ``tenant`` is None, the result is a token that was never issued. A request for an unknown tenant is therefore
+    rejected in the same way as a request with a wrong token.
     """
     identity = "/" if tenant is None else f"{tenant.number}/{tenant.created_at}/{tenant.id}"
     if tenant is not None and tenant.token_replaced_at is not None:

@@ -22,7 +22,7 @@ def build_url(path: ResourcePath) -> str:
 
 
 def add_query(url: str, parameters: Mapping[str, object]) -> str:
-    """Append the parameters that are not None to a URL without a query."""
+    """Append a query string to a URL that does not have one yet. Parameters whose value is None are omitted."""
     query = "&".join(f"{name}={percent_encode(str(value))}" for name, value in parameters.items() if value is not None)
     return f"{url}?{query}" if query else url
 

@@ -25,7 +25,10 @@ _YEAR = re.compile(r"[0-9]{4}")
 
 
 class UsageEntry(msgspec.Struct, kw_only=True):
-    """One request. ``route`` is the path template that matched, and ``path`` the resource below the tenant."""
+    """The usage log entry for one request.
+
+    ``route`` is the URL template that matched. ``path`` is the resource's path, relative to the tenant.
+    """
 
     version: int = formats.USAGE_LOG.version
     time: str
@@ -41,13 +44,17 @@ class UsageEntry(msgspec.Struct, kw_only=True):
 
 
 class _UsageHeader(msgspec.Struct):
-    """The only field that entries of all versions share."""
+    """The version field of a usage entry, which is the only field that every format version contains."""
 
     version: int = 1
 
 
 class TenantUsage(msgspec.Struct):
-    """The totals of one tenant, or of the requests that name none. Rejected requests have a status of 400 or more."""
+    """The request totals for one tenant.
+
+    ``tenant`` is None for requests that do not refer to a tenant. ``rejected`` counts the responses with an HTTP status
+    of 400 or higher.
+    """
 
     tenant: str | None
     requests: int = 0
@@ -66,7 +73,7 @@ class TenantUsage(msgspec.Struct):
 
 
 class UsageReport(msgspec.Struct):
-    """Totals by tenant, with the most requests first, and the number of lines that were not usage entries."""
+    """The usage totals per tenant, busiest tenant first, and the number of log lines that could not be parsed."""
 
     tenants: list[TenantUsage]
     invalid_lines: int
@@ -80,14 +87,14 @@ class _PrivateFileHandler(WatchedFileHandler):
         return os.fdopen(descriptor, "a", encoding=self.encoding)
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Append an entry. Raises ``OSError``, where the base class would print a traceback each time."""
+        """Append an entry. Unlike the base class, raise ``OSError`` on failure instead of printing a traceback."""
         try:
             self.reopenIfNeeded()
             self.stream = self.stream or self._open()
             self.stream.write(f"{self.format(record)}\n")
             self.stream.flush()
         except OSError as error:
-            # Start afresh next time. Unwritten text in the buffer would keep the file from ever being rotated.
+            # Reopen the file next time. Otherwise, unwritten data in the buffer would prevent log rotation.
             stream, self.stream = self.stream, None
             if stream is not None:
                 with suppress(OSError):
@@ -127,12 +134,14 @@ def log_usage(entry: UsageEntry) -> None:
 def summarize_usage(
     paths: Iterable[Path], since: str | None = None, until: str | None = None, *, now: datetime | None = None
 ) -> UsageReport:
-    """Sum the entries with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
+    """Sum the usage entries in a period by tenant.
 
-    A duration such as ``7d`` means that long before ``now``.
+    The period includes ``since`` and excludes ``until``. Each bound is an ISO 8601 time in UTC, a prefix such as
+    ``2026-11``, or a duration such as ``7d``, which is counted back from ``now``.
 
-    Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read, and
-    ``NewerFormatError``.
+    Raises:
+        SettingsError: A time is invalid, the period is empty, or a file cannot be read.
+        NewerFormatError: A newer version of configdb-sync wrote the log.
     """
     now = now or SystemClock().now()
     start = None if since is None else _parse_bound(since, "`since`", now)
@@ -140,7 +149,7 @@ def summarize_usage(
     if start is not None and end is not None and start >= end:
         raise SettingsError(
             f"`since` ({since}) must be earlier than `until` ({until})",
-            hint="give a later `until`; the period excludes its end",
+            hint="give a later `until`; the reported period does not include that time",
         )
     totals: dict[str | None, TenantUsage] = {}
     invalid_lines = 0
@@ -160,8 +169,8 @@ def summarize_usage(
 
 
 def _parse_bound(text: str, name: str, now: datetime) -> str:
-    """Return the start or end of a period in a form that sorts with the times in the log."""
-    # Only here can a bare number not be mistaken for seconds or days.
+    """Convert the start or end of a period to a string that can be compared with the timestamps in the log."""
+    # Accept a bare year. Other time arguments do not, because the number could be mistaken for seconds or days.
     moment = parse_past_time(f"{text}-01" if _YEAR.fullmatch(text) else text, name, now)
     return moment.replace(tzinfo=None).isoformat(timespec="microseconds")
 
