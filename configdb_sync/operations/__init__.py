@@ -1,1 +1,1 @@
-"""Observe and protect a running installation."""
+"""Monitor and maintain a running installation: status, drift checks, services, backups and encryption."""

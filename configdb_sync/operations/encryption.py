@@ -30,9 +30,11 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class KeyUsage:
-    """The keys in the key file, of which the first encrypts new data, and where each key is in use.
+    """The encryption keys, and the number of values that each key encrypts.
 
-    ``value_counts`` maps each database to its number of values per key ID. The ID None counts unencrypted values.
+    Attributes:
+        key_ids: The IDs of the keys in the key file. The first key encrypts new data.
+        value_counts: For each database, the number of values per key ID. Unencrypted values are counted under None.
     """
 
     key_ids: tuple[str, ...]
@@ -109,17 +111,17 @@ def get_key_usage(state: EncryptableState) -> KeyUsage:
 def convert_databases(state: EncryptableState, *, decrypt: bool = False) -> Iterator[tuple[str, conversion.Conversion]]:
     """Encrypt the databases with the first key, or decrypt them.
 
-    Yields each database's description and the result for it. Raises ``SettingsError`` or ``StateError``.
+    Yields ``(description, result)`` for each database. Raises ``SettingsError`` or ``StateError``.
     """
     _require_key_file(state.key_file)
     for path in remove_abandoned_directories(state.directory):
         _LOG.warning("removed %s, which an interrupted command left behind", path)
     if not any(state.iter_existing_databases()):
         raise StateError(
-            "there is nothing to convert: the state has no database yet",
+            "there is nothing to convert: no database exists yet",
             hint="check that `state` is the right directory; new databases are encrypted from the start",
         )
-    # Rewriting a damaged database would destroy what can still be salvaged from it (R8).
+    # Rewriting a damaged database would destroy what can still be salvaged from it.
     for database_info in state.databases:
         verify_database(database_info.url, database_info.kind)
     for database_info in state.iter_existing_databases():
@@ -129,10 +131,14 @@ def convert_databases(state: EncryptableState, *, decrypt: bool = False) -> Iter
 
 
 def drop_key(state: EncryptableState, key_id: str, *, force: bool = False) -> Path:
-    """Move a key that the databases no longer need to a file of its own, and return that file's path (R8).
+    """Move an unused key from the key file to a separate file, and return the new file's path (R8).
 
-    A database that is missing, empty or was never encrypted with this key file may be the wrong one, so it is accepted
-    only with ``force``. Raises ``StateError`` for such a database or one that needs the key, and ``SettingsError``.
+    If a database is missing, empty or not encrypted with this key file, the settings may point to the wrong database.
+    In that case, the key is dropped only if ``force`` is true.
+
+    Raises:
+        StateError: A database still needs the key, or may be the wrong database.
+        SettingsError: No key file is set, or the key cannot be removed from it.
     """
     key_file = _require_key_file(state.key_file)
     with ExitStack() as stack:
@@ -144,8 +150,9 @@ def drop_key(state: EncryptableState, key_id: str, *, force: bool = False) -> Pa
                 if database_info.is_required and not force:
                     _check_uses_key_file(database_info, value_counts, keys)
                 if value_counts:
-                    # The transaction stays open until the key is gone, so that nobody can write with it meanwhile.
-                    stack.enter_context(_lock_without_key(database_info, keys[key_id]))
+                    # Keep the transaction open until the key is dropped, so that no process can encrypt new data with
+                    # the key in the meantime.
+                    stack.enter_context(_lock_and_check_key_unused(database_info, keys[key_id]))
 
         return keyring.drop_key(key_file, key_id, require_key_unused)
 
@@ -158,14 +165,14 @@ def _check_uses_key_file(
         problem = "has no data that is encrypted with this key file" if database_info.exists else "does not exist"
         raise StateError(
             f"{database_info.kind.description} {redact_database_url(database_info.url_without_keys)} {problem},"
-            " so it cannot show that the key is unused",
+            " so the key cannot be confirmed as unused",
             hint="check `state`, `database` and `configdb_database`; if they are right, pass `force`",
         )
 
 
 @contextmanager
-def _lock_without_key(database_info: _EncryptableDatabase, key: keyring.EncryptionKey) -> Iterator[None]:
-    """Block a database's writers. Raises ``StateError`` if it needs the key."""
+def _lock_and_check_key_unused(database_info: _EncryptableDatabase, key: keyring.EncryptionKey) -> Iterator[None]:
+    """Lock a database against writes. Raises ``StateError`` if it still contains data encrypted with ``key``."""
     with closing(database_info.open(database_info.url)) as database:
         try:
             with database.transaction() as connection:
@@ -180,7 +187,10 @@ def _lock_without_key(database_info: _EncryptableDatabase, key: keyring.Encrypti
 
 
 def _count_values(database_info: _EncryptableDatabase) -> Mapping[str | None, int]:
-    """Return a database's number of values per key ID. This needs no key, and leaves an unrelated database alone."""
+    """Count a database's values per encryption key ID.
+
+    The keys themselves are not required. A database without configdb-sync's tables is left unchanged.
+    """
     url = database_info.url_without_keys.render_as_string(hide_password=False)
     with closing(Database(url, description=database_info.kind.description)) as database:
         table_names = database.read(lambda connection: sa.inspect(connection).get_table_names())

@@ -1,1 +1,1 @@
-"""Back up the state (databases, tokens and keys) to a single file, and restore it."""
+"""Back up the databases, tokens and keys to a single file, and restore them."""

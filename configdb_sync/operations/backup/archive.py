@@ -46,7 +46,7 @@ class BackupManifest(msgspec.Struct, frozen=True):
     """The table of contents of a backup.
 
     ``version`` is the version of configdb-sync that wrote it, and ``created`` is an ISO 8601 time.
-    ``external_databases`` holds the URLs, without passwords, of the non-SQLite databases that were left out.
+    ``external_databases`` holds the URLs, without passwords, of the non-SQLite databases that were not backed up.
     """
 
     version: str
@@ -57,7 +57,7 @@ class BackupManifest(msgspec.Struct, frozen=True):
 
 
 class _ManifestHeader(msgspec.Struct):
-    """The only field that manifests of all formats share."""
+    """The manifest's format version, which is the only field that every format is guaranteed to have."""
 
     format: Annotated[int, msgspec.Meta(ge=1)]
 
@@ -139,7 +139,7 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
     except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error):
         raise StateError(f"{path} is damaged or not a backup", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
-        # Both the backup and the directory can cause this, so the backup is not called bad.
+        # The cause may be either the backup or the target directory, so do not report the backup as damaged.
         raise StateError(
             f"cannot unpack the backup {path} into {directory.parent}: {error.strerror or 'not an archive'}",
             hint="check both paths",
@@ -150,10 +150,10 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
 
 
 def _read_member_header(stream: gzip.GzipFile) -> tarfile.TarInfo | None:
-    """Return the next member, which is a regular file with a known name, or None at the end of the archive.
+    """Read and validate the next member's header. Return None at the end of the archive.
 
-    ``TarFile`` is not used for reading, because it loads extended headers of any size into memory and follows chains
-    of them without limit. ``write`` never produces them.
+    The member must be a regular file with a known name. ``TarFile`` is not used for reading, because it loads extended
+    headers into memory without limiting their size or number. ``write`` never produces extended headers.
     """
     block = _read_exactly(stream, tarfile.BLOCKSIZE)
     if block == _END_OF_ARCHIVE:
@@ -182,7 +182,7 @@ def _read_exactly(stream: gzip.GzipFile, size: int) -> bytes:
 
 
 def _extract_and_verify(target_path: Path, chunks: Iterator[bytes], manifest_entry: BackupFile) -> None:
-    """Write a file from the archive. Raises ``StateError`` unless it has the size and digest in the manifest."""
+    """Extract a file. Raises ``StateError`` if its size or digest does not match the manifest."""
     digest, remaining_bytes = hashlib.sha256(), manifest_entry.size
     with create_private_file(target_path) as file:
         for chunk in chunks:

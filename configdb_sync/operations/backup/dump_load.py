@@ -1,4 +1,4 @@
-"""Keep the rules' blocks consistent when a dump replaces an environment's documents (U32)."""
+"""Clean up the blocks that were rendered from rules when a dump is loaded into an existing environment (U32)."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from configdb_sync.core.overrides.storage import OverrideStorage
 def strip_rendered_blocks(
     storage: OverrideStorage, inventory: Inventory, dump_entries: Iterable[DumpEntry]
 ) -> Iterator[DumpEntry]:
-    """Yield cleaned-up entries for the stored documents that the dump does not replace.
+    """Yield additional dump entries that remove leftover rendered blocks from documents that are not in the dump.
 
-    Override rules write (render) blocks into a node's overrides, and the node's ledger lists those blocks. If the dump
-    discards the ledger, they would become permanent raw overrides. If it discards all rules, they would stop every
-    sync. In both cases the blocks are removed here.
+    Rules are rendered into blocks in a node's overrides. A bookkeeping document, the node's ledger, lists these blocks.
+    If the dump replaces the ledger, leftover blocks would become permanent raw overrides. If the dump discards all
+    rules, leftover blocks would make every sync fail. The blocks are therefore removed in both cases.
     """
     # A document is identified by its innermost level, ``levels[-1:]``, which is empty for the environment.
     has_overrides_by_document = {
@@ -31,7 +31,7 @@ def strip_rendered_blocks(
             continue
         ledger = storage.read_ledger(levels)
         data_sources = sorted({block.data_source for block in ledger.blocks} & storage.definitions.keys())
-        # The ledger comes last, so that it still names the blocks if the load is interrupted.
+        # Update the ledger last, so that it still lists the rendered blocks if the load is interrupted.
         for data_source in (*data_sources, BOOKKEEPING_DATA_SOURCE) if data_sources else ():
             if (levels[-1:], data_source) in has_overrides_by_document:
                 continue

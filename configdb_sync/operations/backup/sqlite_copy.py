@@ -1,7 +1,7 @@
-"""Copies SQLite databases into and out of the state.
+"""Copy SQLite databases for backups and restores.
 
-SQLite's online backup API copies databases that are being written, and overwrites databases that are being read. It
-cannot overwrite a damaged database, which is therefore replaced as a plain file while nobody uses it (R8).
+SQLite's online backup API can copy or overwrite a database while other processes use it. However, the API cannot
+overwrite a damaged database. A damaged database is therefore locked and replaced as a plain file (R8).
 """
 
 from __future__ import annotations
@@ -32,8 +32,10 @@ from configdb_sync.infrastructure.store.sqlite_files import (
 def snapshot_databases(copy_paths_by_source: Mapping[Path, Path]) -> None:
     """Copy databases to new files with mode 0600, as one consistent snapshot.
 
-    Writers are only blocked while the read transactions start. The snapshot looks like the state after a crash, which
-    the next run recovers from. Raises ``StateError``, ``BusyError`` or ``OSError``.
+    Writers are blocked only while the read transactions start. If a sync is running, the snapshot looks as if that sync
+    had crashed, and the first sync after a restore recovers in the usual way.
+
+    Raises ``StateError``, ``BusyError`` or ``OSError``.
     """
     with contextlib.ExitStack() as stack:
         readers = {}
@@ -55,10 +57,13 @@ def snapshot_databases(copy_paths_by_source: Mapping[Path, Path]) -> None:
 
 
 def has_rows(path: Path, ignored_tables: Collection[str]) -> bool:
-    """Return whether a database may have a row outside ``ignored_tables``. One that cannot be read may (R8)."""
+    """Return whether a database contains rows outside ``ignored_tables``.
+
+    Returns True if the database cannot be read, because it may still contain data.
+    """
     if not path.exists() or not path.stat().st_size:
         return False
-    # A connection that can write would move the write-ahead log into a damaged file.
+    # Open the database read-only. A writable connection would checkpoint the write-ahead log into a damaged file.
     uri = f"{path.absolute().as_uri()}?mode=ro"
     try:
         with contextlib.closing(sqlite3.connect(uri, uri=True, timeout=BUSY_SECONDS)) as connection:
@@ -81,9 +86,10 @@ def overwrite_database(source: Path, target: Path) -> None:
 
 @dataclass(frozen=True)
 class LockedDatabase:
-    """The files of a database that no process can use. The methods raise ``OSError``.
+    """The files of a database that this process has locked exclusively.
 
-    Closing any descriptor of a file would release the lock, so the locked files are only accessed through ``files``.
+    Always access the locked files through ``files``. Opening and closing a second descriptor for a file would release
+    its POSIX lock. The methods raise ``OSError`` on failure.
     """
 
     path: Path
@@ -91,7 +97,7 @@ class LockedDatabase:
 
     @property
     def has_data(self) -> bool:
-        """Whether the database or a journal contains anything."""
+        """Whether the database file or one of its journal files is not empty."""
         return any(
             os.fstat(file.fileno()).st_size
             for path, file in self.files.items()
@@ -99,17 +105,18 @@ class LockedDatabase:
         )
 
     def copy_to(self, directory: Path) -> None:
-        """Copy the files, unchanged and under their own names, to a directory."""
+        """Copy the database files to a directory, keeping their names and contents."""
         for path, file in self.files.items():
             with create_private_file(directory / path.name) as copy:
                 shutil.copyfileobj(file, copy)
         sync_directory(directory)
 
     def replace_with(self, source: Path) -> None:
-        """Replace the files with a copy of the database ``source``.
+        """Replace the locked database with a copy of the database at ``source``.
 
-        The file is rewritten in place, so that a process that is waiting for the lock gets the new database. It is
-        emptied first: an interruption then leaves a file that is evidently damaged, and never one with a stale journal.
+        The file is rewritten in place, so that a process that is waiting for the lock sees the new database. The file
+        is truncated first. An interruption therefore leaves an obviously damaged file, rather than a valid-looking
+        database with a stale journal.
         """
         with _convert_errors(source), _connect(source) as connection:
             enable_wal(connection.execute)
@@ -129,10 +136,12 @@ class LockedDatabase:
 
 @contextlib.contextmanager
 def lock_database(path: Path) -> Iterator[LockedDatabase]:
-    """Lock all processes out of a database, which may be damaged or missing.
+    """Lock a database exclusively, even if it is damaged or missing.
 
-    Each SQLite connection holds POSIX locks on the database and on its shared memory, so this also notices a service
-    whose database has been deleted. Raises ``BusyError`` if the database is in use, and ``OSError``.
+    Each SQLite connection holds POSIX locks on the database file and on its shared memory file. Locking both files
+    detects a running service even if the database file has been deleted.
+
+    Raises ``BusyError`` if the database is in use, or ``OSError`` if a file cannot be opened.
     """
     path = path.resolve()  # SQLite keeps its other files next to the target of a symlink
     journal_paths = [add_suffix(path, suffix) for suffix in JOURNAL_SUFFIXES]
@@ -145,7 +154,8 @@ def lock_database(path: Path) -> Iterator[LockedDatabase]:
             except (BlockingIOError, PermissionError):
                 raise BusyError(
                     f"{path} cannot be replaced while another process has it open; nothing was changed",
-                    hint="stop the services with `systemctl stop 'configdb-sync-*'`, and any command that is running",
+                    hint="stop the services with `systemctl stop 'configdb-sync-*'`,"
+                    " and stop any running configdb-sync command",
                 ) from None
         yield LockedDatabase(path, files)
 
@@ -156,7 +166,7 @@ def _connect(path: Path) -> contextlib.closing[sqlite3.Connection]:
 
 @contextlib.contextmanager
 def _convert_errors(path: Path) -> Iterator[None]:
-    """Raise ``DamagedDatabaseError``, ``BusyError`` or ``StateError`` for SQLite's errors about a database."""
+    """Convert SQLite errors to ``DamagedDatabaseError``, ``BusyError`` or ``StateError``."""
     try:
         with detect_damage(build_sqlite_url(path), "the database"):
             yield

@@ -1,4 +1,7 @@
-"""Back up the state while services and runs are active, and restore it even if it is damaged (U18, R8)."""
+"""Back up and restore the databases, tokens and keys (U18, R8).
+
+A backup can be created while services and syncs are running. A restore works even if the existing data is damaged.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,10 @@ from configdb_sync.operations.backup.archive import (
 from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 
 _DATABASE_KINDS = {STATE_DATABASE_NAME: STATE_DATABASE, CONFIGDB_DATABASE_NAME: CONFIGDB_DATABASE}
-"""In the order of a restore: if that is interrupted, the records already tell a sync that they are from a backup."""
+"""The databases, in the order in which they are restored.
+
+The state database comes first, so that its sync records are already marked as restored if the restore is interrupted.
+"""
 _DISPOSABLE_TABLES = frozenset(
     table.name
     for table in (
@@ -54,16 +60,23 @@ _DISPOSABLE_TABLES = frozenset(
         schema.WITHHELD,
     )
 )
-"""The tables that a command that only reads may fill. Without a sync's records, the next check finds the same again."""
+"""Tables that a restore may overwrite without ``replace``.
+
+Even read-only commands can add rows to these tables. If the database has no sync records, nothing is lost, because the
+next check recreates the rows.
+"""
 _LOCK_FILE_PATTERN = re.compile(r"environment-(?P<environment_id>\d+)\.lock")
 
 
 @dataclass(frozen=True)
 class StateFiles:
-    """The locations of the parts of the state, keyed by their names in a backup.
+    """The locations of the data to back up or restore. The mappings are keyed by file name in the backup.
 
-    ``databases`` are SQLite files, ``secrets`` are tokens and keys in the state directory, and ``external_databases``
-    are URLs without passwords. ``key_file`` encrypts the databases and is never backed up.
+    Attributes:
+        databases: The SQLite database files.
+        secrets: The token and key files in the state directory.
+        external_databases: The URLs, without passwords, of the databases that are not SQLite files.
+        key_file: The file with the database encryption keys. It is never backed up.
     """
 
     directory: StateDirectory
@@ -79,7 +92,10 @@ class StateFiles:
 
 @dataclass(frozen=True)
 class RestoreResult:
-    """The manifest of a restored backup, and the directory with the unusable databases that it replaced, if any."""
+    """The result of restoring a backup.
+
+    If the restore replaced unusable databases, ``kept_directory`` contains copies of them. Otherwise, it is None.
+    """
 
     manifest: BackupManifest
     kept_directory: Path | None
@@ -88,7 +104,10 @@ class RestoreResult:
 def locate_state_files(
     state_directory: StateDirectory, database_url: str, configdb_database_url: str, key_file: Path | None = None
 ) -> StateFiles:
-    """Return the locations of the state's files, which need not exist. Raises ``StateError`` for an invalid URL."""
+    """Return the locations of the databases, tokens and keys, whether or not they exist.
+
+    Raises ``StateError`` if a database URL is invalid.
+    """
     databases: dict[str, Path] = {}
     external_databases: dict[str, str] = {}
     for name, raw_url in ((STATE_DATABASE_NAME, database_url), (CONFIGDB_DATABASE_NAME, configdb_database_url)):
@@ -107,10 +126,14 @@ def locate_state_files(
 
 
 def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupManifest:
-    """Write a backup to a new file and return its manifest. The file appears only if it can be restored (R8).
+    """Write a backup to a new file, and return its manifest.
 
-    Raises ``DamagedStateError`` if a part of the state is damaged or lost, ``BusyError`` if a database stays locked,
-    and ``StateError`` for other problems, such as a missing key.
+    The file is created at ``path`` only after the data has been verified.
+
+    Raises:
+        DamagedStateError: A database, token or key is damaged or has been lost.
+        BusyError: Another process keeps a database locked.
+        StateError: Another problem occurred, such as a missing encryption key.
     """
     database_paths = {
         name: source
@@ -119,7 +142,7 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
     }
     if not database_paths and not state_files.external_databases:
         raise StateError(
-            "there is nothing to back up: the state has no database yet",
+            "there is nothing to back up: no database exists yet",
             hint="check that `state` is the right directory",
         )
     secret_paths = verify_secrets(state_files.directory)
@@ -137,7 +160,8 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
             )
             archive.write(archive_path := staging_directory / "backup.tgz", manifest, member_paths)
             failpoints.hit("backup-written")
-            # Verifying upgrades an older schema. It comes last, so that the older version can still use the backup.
+            # Verify the copies after archiving them, because verification upgrades an old schema. The backup keeps the
+            # old schema, so that the previous release can still restore it.
             for name, copy_path in copy_paths.items():
                 kind = _DATABASE_KINDS[name]
                 try:
@@ -164,21 +188,24 @@ def verify_secrets(directory: StateDirectory) -> dict[str, Path]:
 
 
 def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: float, clock: Clock) -> RestoreResult:
-    """Restore the state from a backup. If this is interrupted, it can be repeated with ``replace``.
+    """Restore the databases, tokens and keys from a backup.
 
     The whole archive is verified before anything is changed. An intact database is overwritten in one transaction, so
-    services can keep running. One that is damaged, needs a missing key or has a newer schema is first copied to a new
-    directory in the state directory (R8). If a key file is set, the restored databases are encrypted.
+    services can keep running. If an existing database is unusable, it is first copied to a new subdirectory of the
+    state directory. A database is unusable if it is damaged, needs a missing encryption key, or has a newer schema.
 
-    Raises ``StateError`` if the archive is invalid, comes from a newer version or needs a missing key, or if the state
-    holds data and ``replace`` is false. Raises ``BusyError`` if a run is still active after ``wait`` seconds, or a
-    process uses a database that is not intact.
+    If a key file is set, the restored databases are encrypted. An interrupted restore can be repeated with ``replace``.
+
+    Raises:
+        StateError: The archive is invalid, comes from a newer version, or needs a missing encryption key. Also raised
+            if data already exists and ``replace`` is false.
+        BusyError: A sync is still running after ``wait`` seconds, or another process has an unusable database open.
     """
     directory = state_files.directory.path
     if not replace and (existing_names := _list_files_with_data(state_files)):
         raise StateError(
             f"the state directory already contains {', '.join(existing_names)}; nothing was changed",
-            hint="pass `replace=True` to overwrite it; unless it is damaged, back it up first",
+            hint="pass `replace=True` to overwrite the data; back it up first unless it is damaged",
         )
     remove_abandoned_directories(directory)
     try:
@@ -198,11 +225,12 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
 
 
 def _list_files_with_data(files: StateFiles) -> list[str]:
-    """Return the names of the files whose contents a restore would lose.
+    """Return the names of the files that contain data that a restore would destroy.
 
-    After the state is lost, the watch, a service or any command may create new databases and secrets before the
-    operator gets to the restore. So what counts is what the files hold, not that they exist. A token counts only if
-    there is data that it may protect, and the masking key protects none.
+    After the state directory is lost, any service or command may create empty databases and new secrets before the
+    operator runs the restore. This function therefore checks the files' contents, not just their existence. Token files
+    are listed only if a database may contain data. The masking key is never listed, because it does not protect any
+    data.
     """
     names = [
         name
@@ -223,8 +251,7 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
         if name not in files.databases:
             raise StateError(
                 f"the backup contains {name}, but the settings place that database at {files.external_databases[name]}",
-                hint="restore without the setting for that database's URL, or copy the data with the database's own"
-                " tools",
+                hint="unset that database's URL and restore again, or copy the data with the database's own tools",
             )
         url = files.build_url(staged_paths[name])
         try:
@@ -232,7 +259,8 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
             with closing(kind.open(url)) as database:
                 if files.key_file is not None:
                     convert_database(database, kind.tables)
-                # Only if ConfigDB is restored too: an external one may have been written to since the backup (U18).
+                # Mark the sync records as restored only if ConfigDB is also restored. An external ConfigDB may have
+                # changed since the backup.
                 if kind is STATE_DATABASE and CONFIGDB_DATABASE_NAME in staged_paths:
                     mark_records_restored(database)
                 for environment_id in list_tracked_environments(database) if kind is STATE_DATABASE else ():
@@ -248,10 +276,14 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
 
 
 def _install_files(staged_paths: Mapping[str, Path], files: StateFiles, clock: Clock) -> Path | None:
-    """Move verified files into the state. Return the directory with the unusable databases, if there were any."""
+    """Move the verified files into place.
+
+    Returns the directory in which unusable databases were preserved, or None if there were no such databases.
+    """
     targets = {name: files.databases[name] for name in _DATABASE_KINDS if name in staged_paths}
     with contextlib.ExitStack() as stack:
-        # A missing database is empty from here on, so no command mistakes an interrupted restore for a new state.
+        # Locking creates an empty file for a missing database. If the restore is interrupted, that file prevents other
+        # commands from mistaking the directory for a new installation.
         locked_databases = {
             name: stack.enter_context(sqlite_copy.lock_database(targets[name]))
             for name in [name for name in targets if not _is_intact(name, files)]
@@ -277,7 +309,7 @@ def _install_files(staged_paths: Mapping[str, Path], files: StateFiles, clock: C
 
 
 def _is_intact(name: str, files: StateFiles) -> bool:
-    """Return whether a database of the state exists, and all of it can be read."""
+    """Return whether the named database exists and passes verification."""
     try:
         verify_database(files.build_url(files.databases[name]), _DATABASE_KINDS[name])
     except StateError:

@@ -1,7 +1,7 @@
-"""Reads a whole database to find damage that no ordinary command has run into yet (R8).
+"""Read a whole database to detect corruption that normal commands have not encountered yet (R8).
 
-SQLite checks its pages and indexes, but not the values in them. Documents and records have checksums of their own.
-Other values, such as names and times, have none.
+SQLite's integrity check covers pages and indexes, but not the stored values. Documents and sync records are therefore
+verified against their checksums. Other values, such as names and timestamps, do not have checksums.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ _MAX_KEY_LENGTH = 200
 
 _Row = Mapping[str, Any]
 _RowCheck = Callable[[sa.Table, _Row], bool]
-"""Returns whether a decrypted row is intact. It may also raise an error for one that is not."""
+"""A function that checks a decrypted row. For a corrupt row, it returns False or raises an exception."""
 
 
 @dataclass(frozen=True)
 class DatabaseKind:
-    """One of the state's databases: its name in messages, its tables, and the check of their rows."""
+    """Describes the state database or the ConfigDB database: its display name, tables and row check."""
 
     description: str
     tables: TableSet
@@ -49,7 +49,7 @@ class DatabaseKind:
     create_row_check: Callable[[], _RowCheck]
 
     def open(self, url: str) -> Database:
-        """Open and migrate such a database, but leave its encryption as it is. See ``open_and_migrate``."""
+        """Open and migrate the database at ``url`` without changing its encryption. See ``open_and_migrate``."""
         return open_and_migrate(url, self.tables, description=self.description, is_converting=True)
 
 
@@ -62,7 +62,10 @@ def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
 
 
 class _ConfigDBRowCheck:
-    """Compares each version with its digests and its blocks, and then each document with its versions."""
+    """Checks that ConfigDB's rows are consistent with each other.
+
+    Each document version must match its digests and stored blocks, and each document must match its current versions.
+    """
 
     def __init__(self) -> None:
         self._hashes_by_address: dict[str, str] = {}
@@ -74,7 +77,7 @@ class _ConfigDBRowCheck:
             json.loads(row["content"])
         elif table is configdb_schema.blocks:
             text_hash = self._hashes_by_address[row["address"]] = hashlib.sha256(decompress(row["body"])).hexdigest()
-            # A keyed address is not compared, because its key may be gone.
+            # An address that is a keyed hash is not verified, because its encryption key may have been dropped.
             return text_hash == row["address"] or is_keyed(row["address"])
         elif table is configdb_schema.version_blocks:
             self._hashes_by_version[row["version_id"]].add(self._hashes_by_address.get(row["address"]))
@@ -95,10 +98,14 @@ CONFIGDB_DATABASE = DatabaseKind(
 
 
 def verify_database(url: str, kind: DatabaseKind) -> None:
-    """Check everything in a database, unless it has not been created yet. An older schema is upgraded.
+    """Check a whole database for corruption, and upgrade its schema if necessary.
 
-    A file whose pages are damaged is only read. Raises ``DamagedDatabaseError``, ``EncryptionKeyError`` if a key is
-    missing, and the errors of ``open_and_migrate``.
+    Does nothing if the database has not been created yet. A SQLite file with damaged pages is never modified. Errors
+    from ``open_and_migrate`` are propagated.
+
+    Raises:
+        DamagedDatabaseError: The database is corrupt.
+        EncryptionKeyError: A required encryption key is missing.
     """
     parsed_url = parse_database_url(url, kind.description)
     if not has_database(parsed_url, kind.description):
@@ -107,7 +114,7 @@ def verify_database(url: str, kind: DatabaseKind) -> None:
         _verify_pages(parsed_url, kind.description)
     with closing(kind.open(url)) as database:
         if not database.is_postgresql:
-            # Only a write notices a header that forbids writing.
+            # A corrupt file header can make the database read-only, which can only be detected by trying to write.
             delete_nothing = sa.delete(sa.table(kind.tables.version_table)).where(sa.false())
             database.write(lambda connection: connection.execute(delete_nothing))
         if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
@@ -115,7 +122,10 @@ def verify_database(url: str, kind: DatabaseKind) -> None:
 
 
 def _verify_pages(url: sa.URL, description: str) -> None:
-    """Run SQLite's own checks. A connection that can write would move the write-ahead log into a damaged file."""
+    """Run SQLite's integrity and foreign key checks.
+
+    The connection is read-only, because a writable connection would checkpoint the write-ahead log into a damaged file.
+    """
     uri = f"{Path(url.database or '').absolute().as_uri()}?mode=ro"
     try:
         with (
@@ -125,7 +135,7 @@ def _verify_pages(url: sa.URL, description: str) -> None:
             if connection.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
                 raise build_damage_error(url, description, "it fails SQLite's integrity check")
             if connection.execute("SELECT 1 FROM pragma_foreign_key_check LIMIT 1").fetchall():
-                raise build_damage_error(url, description, "a row refers to one that is missing")
+                raise build_damage_error(url, description, "a foreign key refers to a missing row")
     except sqlite3.Error as error:
         raise StateError(
             f"cannot read {description} {url.database}: {error}", hint="check the file's permissions and its disk"
@@ -133,7 +143,7 @@ def _verify_pages(url: sa.URL, description: str) -> None:
 
 
 def _find_damaged_row(connection: Connection, kind: DatabaseKind) -> str | None:
-    """Read all rows of all tables, in the order of their definition, and describe the first damaged one."""
+    """Check all tables in definition order, and return a description of the first corrupt row, or None."""
     is_row_intact = kind.create_row_check()
     for table in kind.metadata.tables.values():
         # Decrypt here instead of in the query, so that an error can name the row.

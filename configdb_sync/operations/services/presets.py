@@ -1,7 +1,7 @@
-"""Turn services on a Fuel master on and off with one command, such as ``admin status-page`` (F7).
+"""Enable or disable services on a Fuel master with a single command, such as ``admin status-page`` (F7).
 
-Such a command stores the services' options in a file of its own, its *preset*. So the operator's settings file is never
-rewritten, and takes precedence.
+Each of these commands stores the options for its services in a separate file, called a *preset*. The operator's
+settings file is never rewritten, and takes precedence over the presets.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nailgun.connect import MASTER_CERTIFICATE
 from configdb_sync.fuel.plugin.certificate import ensure_certificate
 from configdb_sync.fuel.plugin.firewall import find_command_to_open
-from configdb_sync.fuel.plugin.fuel_settings import Master, build_no_login_error
+from configdb_sync.fuel.plugin.fuel_settings import Master, build_no_credentials_error
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.urls import is_loopback
 
@@ -27,12 +27,13 @@ _T = TypeVar("_T")
 
 @dataclass(frozen=True)
 class Preset:
-    """The services that one command turns on.
+    """The services that an ``admin`` command, such as ``admin status-page``, enables together.
 
     Attributes:
-        name: The command, one of ``settings.loader.PRESETS``.
-        server: The service that listens on the network. Its option ``address_option`` holds the address.
-        get_tls_options: Returns the options ``tls_cert`` and ``tls_key`` for an address.
+        name: The command name, one of ``settings.loader.PRESETS``.
+        server: The name of the service that listens on the network.
+        address_option: The name of the server option that contains the listen address.
+        get_tls_options: Returns the ``tls_cert`` and ``tls_key`` options for an address.
     """
 
     name: str
@@ -50,9 +51,10 @@ class Preset:
     def store(
         self, settings: Settings, master: Master, listen: str | None, now: datetime
     ) -> Iterator[Mapping[str, Mapping[str, Any]]]:
-        """Store the options, and yield those that the operator asked for. If the block raises, restore the old ones.
+        """Write the preset file, and yield the options that the operator explicitly requested.
 
-        ``listen`` is ``HOST:PORT``. Raises ``SettingsError``.
+        If the ``with`` block raises an exception, the previous preset is restored. ``listen`` has the form
+        ``HOST:PORT``. Raises ``SettingsError`` if the server cannot be configured.
         """
         requested: dict[str, dict[str, Any]] = {
             name: {ENABLED_KEY: True} for name in (self.server, *self.other_services)
@@ -69,7 +71,7 @@ class Preset:
             raise
 
     def find_firewall_command(self, settings: Settings) -> str | None:
-        """Return the shell command that opens the server's port, or None if none is needed."""
+        """Return the shell command that opens the server's port, or None if the port need not be opened."""
         listen = settings.services.get(self.server, {}).get(self.address_option)
         address = parse_listen_address(listen) if listen else None
         return None if address is None or address.is_loopback else find_command_to_open(address.port)
@@ -77,9 +79,10 @@ class Preset:
     def _build_server_options(
         self, settings: Settings, master: Master, previous: Mapping[str, Any], listen: str | None, now: datetime
     ) -> Mapping[str, Any]:
-        """Return options that serve Fuel's users over TLS, by default on the address of the Fuel UI."""
+        """Build server options for TLS and Keystone authentication. The host defaults to the Fuel UI's address."""
         current = settings.services.get(self.server, {})
-        # A server that the operator has set up has clients, which rely on its address and its authentication.
+        # Do not reconfigure a server that the operator set up manually. Its clients rely on its address and
+        # authentication method.
         if current.get(ENABLED_KEY) and "auth" not in previous:
             return previous
         admin_address = master.read_admin_address()
@@ -89,24 +92,25 @@ class Preset:
                 hint=f"elsewhere, use the command 'serve {self.server}'",
             )
         if not settings.has_credentials:
-            raise build_no_login_error()
+            raise build_no_credentials_error()
         default = previous.get(self.address_option, f"{admin_address}:{self.default_port}")
         address = parse_listen_address(str(listen or current.get(self.address_option) or default))
         return {self.address_option: default, "auth": "keystone", **self.get_tls_options(master, address, now)}
 
 
 def check_not_overridden(requested: Mapping[str, Mapping[str, Any]], settings: Settings) -> None:
-    """Raise ``SettingsError`` if the settings file contradicts the options that ``Preset.store`` has yielded."""
+    """Raise ``SettingsError`` if the settings file overrides an option that the operator just requested."""
     for service, options in requested.items():
         for name, value in options.items():
             if (actual := settings.services[service][name]) != value:
                 raise SettingsError(
-                    f"the settings file sets services.{service}.{name} to {actual}", hint="remove that entry"
+                    f"the settings file sets services.{service}.{name} to {actual}, which conflicts with this command",
+                    hint="remove that entry",
                 )
 
 
 def _get_page_tls_options(master: Master, _address: ListenAddress, _now: datetime) -> dict[str, str]:
-    """Return the certificate of the Fuel UI, which the users' browsers know already."""
+    """Return TLS options that reuse the Fuel UI's certificate, which users' browsers already accept."""
     certificate = master.root / MASTER_CERTIFICATE.relative_to("/")
     return {"tls_cert": str(certificate), "tls_key": str(certificate.with_suffix(".key"))}
 
@@ -119,7 +123,8 @@ def _get_client_host(master: Master, address: ListenAddress) -> str:
 
 def _get_api_tls_options(master: Master, address: ListenAddress, now: datetime) -> dict[str, str]:
     host = _get_client_host(master, address)
-    parsers.parse_setting("the address", "listen", host, parsers.parse_host)  # It becomes part of a file's name.
+    # Validate the host, because it becomes part of a file name.
+    parsers.parse_setting("the address", "listen", host, parsers.parse_host)
     certificate, key = ensure_certificate(loader.DEFAULT_FILE.parent, host, now)
     return {"tls_cert": str(certificate), "tls_key": str(key)}
 
@@ -129,24 +134,31 @@ CONFIGDB_API = Preset("api", "configdb", "listen", 8082, _get_api_tls_options)
 
 
 def require_api_url(settings: Settings, master: Master) -> str:
-    """Return the URL at which the settings serve ConfigDB to other machines. Raises ``SettingsError``."""
+    """Return the URL at which other machines can reach the ConfigDB API.
+
+    Raises ``SettingsError`` if the settings do not provide such a URL.
+    """
     url = _get_api_url(master, settings.services[CONFIGDB_API.server])
     if url is None:
         raise SettingsError(
-            "the API would have no fixed HTTPS address at which Keystone's users on other machines can reach it",
-            hint="avoid loopback and port 0; if the settings file has services.configdb, remove it",
+            "the API needs Keystone authentication and a fixed HTTPS address that other machines can reach",
+            hint="do not use a loopback address or port 0; remove any services.configdb section from the settings file",
         )
     return url
 
 
 def list_api_urls(settings: Settings, master: Master) -> set[str]:
-    """Return the URLs that this server may have in the catalog. The settings file may have moved it since."""
+    """Return the URLs under which the ConfigDB API may be registered in the Keystone catalog.
+
+    The result includes both the preset's URL and the current URL, because the settings file may have changed the
+    address after registration.
+    """
     sources = (settings.services, read_preset(CONFIGDB_API.name))
     return {url for sections in sources if (url := _get_api_url(master, sections.get(CONFIGDB_API.server, {})))}
 
 
 def _get_api_url(master: Master, options: Mapping[str, Any]) -> str | None:
-    """Return the URL of a server with these options, or None unless Keystone's users on other machines can use it."""
+    """Return the server's URL, or None if remote clients cannot use it with HTTPS and Keystone authentication."""
     if not (options.get("listen") and options.get("tls_cert") and options.get("auth") == "keystone"):
         return None
     address = parse_listen_address(str(options["listen"]))

@@ -37,9 +37,10 @@ _OUTPUT_FILE_OPTIONS = ("usage_log", "text_file")
 
 @dataclass(frozen=True)
 class ServiceStatus:
-    """A service's unit compared with the settings file. ``pending_steps`` is empty if they match.
+    """The result of comparing a service's systemd unit with the settings file.
 
-    ``settings_error`` says why an enabled service could not work with these settings.
+    ``pending_steps`` is empty if they match. If an enabled service cannot run with its settings, ``settings_error``
+    contains the reason.
     """
 
     name: str
@@ -50,7 +51,7 @@ class ServiceStatus:
 
     @property
     def problem(self) -> ConfigDBSyncError | None:
-        """What the operator must fix first, if anything."""
+        """The problem that the operator must fix first, or None."""
         if self.settings_error is not None or not self.pending_steps:
             return self.settings_error
         hint = "run `configdb-sync admin services apply`"
@@ -59,7 +60,7 @@ class ServiceStatus:
                 "its last run ended with an error",
                 hint=f"see `journalctl -u {units.UNITS[self.name]} -n 20`, then {hint}",
             )
-        return ServiceError("it does not match the settings", hint=hint)
+        return ServiceError("the state of its systemd unit does not match the settings", hint=hint)
 
 
 @dataclass(frozen=True)
@@ -74,13 +75,13 @@ class ServiceUpdate:
 
 @dataclass(frozen=True)
 class Service:
-    """A service as the settings want it.
+    """The desired configuration of a systemd service, according to the settings.
 
     Attributes:
-        options: Everything that it is started with: the settings that it reads, and its own options.
-        drop_in: The text that adapts its unit, if any.
-        check_startup: Raises what it would raise when it starts, or at every request or run. Returns its addresses, by
-            option.
+        options: The general settings and the service-specific options that the service is started with.
+        drop_in: The contents of the unit's systemd drop-in file, or None if it does not need one.
+        check_startup: Validates the configuration without starting the service, and returns the listen addresses by
+            option name. Raises an error if the service would fail at startup, or on every request or run.
     """
 
     name: str
@@ -97,7 +98,7 @@ class Service:
         return units.TIMERS.get(self.name, units.UNITS[self.name])
 
     def get_status(self) -> ServiceStatus:
-        """Compare the unit with the settings, and check those if the service is enabled."""
+        """Compare the unit with the settings. If the service is enabled, also validate its settings."""
         current_state, settings_error = self._read_current_state(), None
         try:
             if self.is_enabled:
@@ -119,7 +120,7 @@ class Service:
             sandbox.check_path(name, directory, writable=True, root=SYSTEMD.root)
         for name in _OUTPUT_FILE_OPTIONS:
             if (path := self.options.get(name)) and Path(path).is_dir():
-                raise SettingsError(f"{name}: {path} is a directory", hint="name a file in it")
+                raise SettingsError(f"{name}: {path} is a directory", hint="give the path of a file")
         for name, address in self.check_startup().items():
             sandbox.check_address(f"services.{self.name}.{name}", address, SYSTEMD.get_main_pid(unit))
 
@@ -141,7 +142,8 @@ class Service:
         if step in {UnitStep.WRITE, UnitStep.REMOVE}:
             SYSTEMD.write_drop_in(self.unit, self.drop_in if self.is_enabled else None)
         elif step is UnitStep.RERUN:
-            SYSTEMD.run("start", units.UNITS[self.name])  # This waits for the run, and fails if that does.
+            # systemctl waits for the service to finish, and fails if the service fails.
+            SYSTEMD.run("start", units.UNITS[self.name])
         elif step is UnitStep.RESET:
             SYSTEMD.run(step.value, units.UNITS[self.name])
         else:
@@ -169,8 +171,8 @@ class Service:
     def _compute_fingerprint(self) -> str:
         """Return a hash of the service's options and input files. If it changes, the service needs a restart."""
         state, settings = self.state, self.settings
-        uses_login = self.options.get("auth") == "keystone" or settings.configdb == "catalog"
-        config = {"options": dict(self.options), "login": dict(settings.login) if uses_login else {}}
+        uses_credentials = self.options.get("auth") == "keystone" or settings.configdb == "catalog"
+        config = {"options": dict(self.options), "login": dict(settings.login) if uses_credentials else {}}
         generated_files = {
             "configdb": (state.token_file,),
             "tenants": (state.tenants_token_file, state.tenants_key_file),
@@ -188,7 +190,7 @@ class Service:
 
     def _save_fingerprint(self, fingerprint: str) -> None:
         path = self.state.services_file
-        document = formats.SERVICE_FINGERPRINTS.stamp(self._load_fingerprints() | {self.name: fingerprint})
+        document = formats.SERVICE_FINGERPRINTS.add_version(self._load_fingerprints() | {self.name: fingerprint})
         try:
             write_file_atomically(path, json.dumps(document) + "\n")
         except OSError as error:
@@ -198,7 +200,10 @@ class Service:
 
 
 def _iter_output_directories(state: StateDirectory, options: Mapping[str, Any]) -> Iterator[tuple[str, Path]]:
-    """Yield each directory that a service writes to, after the name of its setting. Raises ``StateError``."""
+    """Yield ``(setting name, directory)`` for each directory that a service writes to.
+
+    Raises ``StateError`` if a database URL is invalid.
+    """
     yield "state", state.path
     for name in ("database", "configdb_database"):
         if options.get(name):

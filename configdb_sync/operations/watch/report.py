@@ -1,4 +1,4 @@
-"""The result of a round of the watch over all environments, and its exit code (U29)."""
+"""The results and exit code of a watch cycle, which checks each environment once (U29)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from configdb_sync.operations.watch.round import WatchResult
 
 @dataclass(frozen=True)
 class EnvironmentCheck:
-    """The result of checking an environment. If it was synced, ``result`` is that of a second check afterwards."""
+    """The result of checking an environment.
+
+    If the watcher also synced the environment, ``result`` comes from a second check after the sync.
+    """
 
     result: WatchResult
     sync_report: Report | None = None
@@ -25,7 +28,10 @@ class EnvironmentCheck:
 
     @property
     def discarded_edits(self) -> list[tuple[str, str]]:
-        """The node ID and the warning for each edit that the sync overwrote. The findings no longer show it (U36)."""
+        """A ``(node ID, warning)`` pair for each manual edit that the sync overwrote (U36).
+
+        These edits no longer appear in the findings.
+        """
         return [
             (node.plan.node, warning.message)
             for node in (() if self.sync_report is None else self.sync_report.nodes)
@@ -45,7 +51,7 @@ class EnvironmentCheck:
 
 @dataclass(frozen=True)
 class WatchReport(NoTruthValue):
-    """The results of one round. ``error`` is set if a round of ``Watcher.repeat`` failed as a whole."""
+    """The results of one watch cycle. ``error`` is set if an entire cycle of ``Watcher.repeat`` failed."""
 
     _truth_hint = "`exit_code` against ExitCode.OK"
 
@@ -54,7 +60,7 @@ class WatchReport(NoTruthValue):
 
     @property
     def exit_code(self) -> ExitCode:
-        """The code of the first failure, else ``DRIFT`` if there are findings, else ``OK``."""
+        """The exit code of the first failure. Without failures, ``DRIFT`` if there are findings, or else ``OK``."""
         if self.error is not None:
             return get_exit_code(self.error)
         exit_codes = [check.exit_code for check in self.checks if check.exit_code is not ExitCode.OK]
@@ -63,11 +69,15 @@ class WatchReport(NoTruthValue):
 
 
 def read_stored_report(store: FindingStore, environment_ids: Sequence[int]) -> WatchReport:
-    """Return the last rounds and the open findings of these environments, or of all if there are none."""
+    """Return the latest stored check and the open findings for each environment.
+
+    If ``environment_ids`` is empty, all environments are included.
+    """
     checks = []
     rounds, now = store.read_rounds(), store.clock.now()
-    for environment_id in store.count_open().keys() - rounds.keys():  # A sync opens findings too.
-        rounds[environment_id] = WatchRound(environment_id, now, now, SKIPPED, "the watch has not run yet")
+    # An environment that was never checked can still have findings from a sync.
+    for environment_id in store.count_open().keys() - rounds.keys():
+        rounds[environment_id] = WatchRound(environment_id, now, now, SKIPPED, "the watch command has not run yet")
     for environment_id, watch_round in sorted(rounds.items()):
         if watch_round.outcome != FORGOTTEN and environment_id in (environment_ids or [environment_id]):
             stored_findings = tuple(store.list_open(environment_id))

@@ -1,8 +1,8 @@
-"""One round of the watch: plan an environment without changing it, and store the findings (U29).
+"""Check an environment for the ``watch`` command: compute a sync plan, and store the findings (U29).
 
-A round does not lock the environment, so it never delays a sync. A plan would mistake a half-finished sync for drift,
-so the environment is skipped if a sync is running or starts during the round. The same goes for the files that Fuel
-writes between the stages of a deployment.
+A check, which is stored as a ``WatchRound``, does not lock the environment, so it never delays a sync. However, a
+half-finished sync would look like drift. The environment is therefore skipped if a sync is running or starts during the
+check. It is also skipped during a Fuel deployment, because Fuel rewrites the files between the stages.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from configdb_sync.operations.findings.detection import (
     get_findings_exit_code,
     is_unreadable,
 )
-from configdb_sync.operations.findings.lifecycle import can_judge_nodes, record_check, record_removed_nodes
+from configdb_sync.operations.findings.lifecycle import can_evaluate_nodes, record_check, record_removed_nodes
 from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.overrides import OverrideFindings
 from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
@@ -50,7 +50,7 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class WatchLimits:
-    """Thresholds of the watch.
+    """The time thresholds that the ``watch`` command uses.
 
     Attributes:
         max_run_age: An environment or node that has not been synced for this long is reported.
@@ -63,9 +63,10 @@ class WatchLimits:
 
 @dataclass(frozen=True)
 class WatchResult:
-    """The stored round of an environment, its open findings, and the exit code for them.
+    """The stored result of checking an environment, with its open findings and the resulting exit code.
 
-    ``overwritten_ids`` are the nodes on which an override was edited. They wait for a sync, but have no such finding.
+    ``overwritten_ids`` contains the nodes on which an overridden value was edited manually. These nodes need a sync,
+    although they do not have a "pending" finding.
     """
 
     round: WatchRound
@@ -76,7 +77,7 @@ class WatchResult:
 
     @property
     def needs_sync(self) -> bool:
-        """Whether something is waiting for a sync."""
+        """Whether the check found a problem that a sync would fix."""
         is_reported = any(finding.kind in FIXED_BY_SYNC_KINDS for finding in self.findings)
         return self.has_plan and (is_reported or bool(self.overwritten_ids))
 
@@ -89,24 +90,28 @@ class WatchResult:
 
 @dataclass(frozen=True)
 class _PlanFindings:
-    """The findings of a plan and the overrides that it was checked against, or what prevented planning."""
+    """The findings from a sync plan and from the overrides, or the reason why no plan could be computed."""
 
     findings: list[Finding]
     overrides: OverrideFindings | None = None
     failure: ConfigDBSyncError | None = None
     skip_reason: str | None = None
-    has_judged_nodes: bool = False
+    has_evaluated_nodes: bool = False
     overwritten_ids: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
 class Watch:
-    """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID.
+    """Checks environments for drift and other problems.
 
-    ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
-    ``open_view`` opens an environment's overrides for reading. ``check_outages`` looks again at what
-    rollouts have left down, and returns its findings. ``check_options`` marks the service options that were edited
-    on some nodes as undeployed.
+    Each callback takes an environment ID as its first argument.
+
+    Attributes:
+        open_run: Opens a sync run, which is used only to compute a plan.
+        refresh_deployments: Updates the deployment states of the overridden keys, and resolves their findings.
+        open_view: Opens the environment's overrides for reading.
+        check_outages: Rechecks the services that were down after earlier rollouts, and returns findings for them.
+        check_options: Checks the service options on the given nodes, and marks manually edited options as undeployed.
     """
 
     database: Database
@@ -120,16 +125,20 @@ class Watch:
 
     @contextmanager
     def lock(self, holder: str, host: str) -> Iterator[None]:
-        """Hold the lease that allows one watch per database. Raises ``BusyError`` if another watch has it."""
+        """Hold a lease so that only one watcher uses the database at a time.
+
+        Raises ``BusyError`` if another watcher holds the lease.
+        """
         lease = Lease(self.database, LEASE_NAME, holder, host, self.clock, trust_expiry=True)
         lease.acquire(0.0)
         with lease.keep_alive():
             yield
 
     def check(self, environment_id: int) -> WatchResult:
-        """Check an environment and store its findings. Failures of ConfigDB, Nailgun or nodes are findings too.
+        """Check an environment, and store its findings.
 
-        Raises ``StateError`` if the database is unavailable.
+        ConfigDB, Nailgun and node failures are reported as findings. Raises ``StateError`` if the state database is
+        unavailable.
         """
         started_at = self.clock.now()
         run_store = RunStore(self.database, self.clock)
@@ -151,7 +160,7 @@ class Watch:
             node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
         }
         run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
-        # A node that has just failed to respond would cost a second timeout.
+        # Check only the nodes that responded, to avoid waiting for a second timeout.
         self.check_options(environment_id, node_sync_times.keys())
         summary = self.refresh_deployments(environment_id)
         deployment_findings = collect_deployment_findings(
@@ -160,7 +169,9 @@ class Watch:
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
         if overrides is not None:
             Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
-        record_check(self._store, environment_id, findings, overrides, has_judged_nodes=plan_findings.has_judged_nodes)
+        record_check(
+            self._store, environment_id, findings, overrides, has_evaluated_nodes=plan_findings.has_evaluated_nodes
+        )
 
         exit_code = get_findings_exit_code([*findings, *self.check_outages(environment_id)], plan_findings.failure)
         failure_text = "" if plan_findings.failure is None else findings[0].text
@@ -174,34 +185,39 @@ class Watch:
         return FindingStore(self.database, self.clock)
 
     def _plan_and_collect_findings(self, environment_id: int, run_before: StoredRun | None) -> _PlanFindings:
-        """Plan an environment. A failure to do so becomes a finding."""
+        """Compute a sync plan and collect its findings. If planning fails, the error is returned as a finding."""
         try:
             with self.open_run(environment_id) as run:
-                if run.roster is not None and run.roster.has_running_deployment:
+                if run.node_list is not None and run.node_list.has_running_deployment:
                     return _PlanFindings([], skip_reason="Fuel is deploying nodes")
                 plan = run.plan()
                 if _get_latest_run(RunStore(self.database, self.clock), environment_id) != run_before:
-                    return _PlanFindings([])  # What the plan saw is outdated, and the round is skipped.
+                    # A sync has started, so the plan is outdated. The caller skips this check.
+                    return _PlanFindings([])
                 record_removed_nodes(self._store, environment_id, plan.removed_ids)
                 overrides, key_states = self._check_overrides(run, plan)
                 findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
-                if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
+                if run.node_list is None:  # A node that Nailgun no longer lists was removed on purpose.
                     findings += collect_missing_node_findings(plan, can_forget=run.can_forget_nodes)
                 overwritten_ids = frozenset(node_id for node_id, _ in find_edited_overrides(plan, key_states))
                 return _PlanFindings(
-                    findings, overrides, has_judged_nodes=can_judge_nodes(run), overwritten_ids=overwritten_ids
+                    findings, overrides, has_evaluated_nodes=can_evaluate_nodes(run), overwritten_ids=overwritten_ids
                 )
         except ConfigDBSyncError as error:
             failure = error.detach()
         except Exception as error:
-            # Continue with the other environments. The error's message is left out because it may contain a secret.
+            # Continue with the other environments. The error's message is omitted because it may contain a secret.
             _LOG.debug("environment %s", environment_id, exc_info=True)
             hint = f"run `configdb-sync plan --env {environment_id}` for details"
             failure = ConfigDBSyncError(f"internal error: {type(error).__name__}", hint=hint)
         return _PlanFindings([build_error_finding(environment_id, failure)], failure=failure)
 
     def _check_overrides(self, run: Run, plan: Plan) -> tuple[OverrideFindings, Sequence[KeyState]]:
-        """Store what a plan saw in the files. Return the overrides, and the key states as all outputs now have them."""
+        """Record which overrides the plan found in the nodes' files.
+
+        Returns the override findings and the updated key states, which are the same states that other commands now
+        report.
+        """
         if plan.environment_change.creates_environment:
             return OverrideFindings(plan), ()
         tracker = DeploymentTracker(self.database, plan.environment)
@@ -209,12 +225,14 @@ class Watch:
         read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
         tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
         with LargeBlockCache().activate(), self.open_view(plan.environment) as view:
-            # The other nodes that were read have no overrides, or are just as a complete sync left them.
+            # Skip the nodes that were read but have no digests in the plan. They either have no overrides, or are
+            # unchanged since their last complete sync.
             key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
             tracker.record_states(key_states, view.inventory.missing_ids)
             if tracker.store.read_stamp() != tracker_stamp:
-                # The watch holds no lock, so it may have overwritten what a change of the overrides has just stored.
-                tracker.store.save_count_stamp(None)
+                # The watcher does not lock the environment, so it may have overwritten the key counts from a concurrent
+                # override change. Mark the counts as invalid.
+                tracker.store.save_validity_marker(None)
             storage, inventory = view.storage, view.inventory
             rule_set, raw_addresses = storage.read_rules(), storage.list_raw_addresses(inventory)
         return OverrideFindings(plan, rule_set.rules, raw_addresses, inventory.nodes, rule_set.attempts), key_states
@@ -224,7 +242,7 @@ class Watch:
 
     def _save_round(self, watch_round: WatchRound, exit_code: ExitCode) -> WatchResult:
         self._store.save_round(watch_round)
-        # Read the round back: if this one had no plan, the store keeps the counts of the last round that did.
+        # Read the result back. If this check could not compute a plan, the store keeps the previous counts.
         stored_round = self._store.read_rounds()[watch_round.environment]
         open_findings = tuple(self._store.list_open(watch_round.environment))
         return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)

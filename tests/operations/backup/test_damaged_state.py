@@ -99,7 +99,7 @@ def test_command_has_its_usual_result_or_names_the_fix(install: Install, name: s
     elif name == "configdb-sync.sqlite bits flipped" and command.startswith("node forget"):
         # Only the records say which keys are overridden in the node's files, so without them the originals stay.
         assert result.code == ExitCode.OK
-        assert "originals kept in case the node comes back: debug," in result.out
+        assert "original values kept in case the node returns: debug," in result.out
         assert snapshot_contents(installation.root / "nodes") == nodes
     elif result.code == ExitCode.OK:
         assert describe_result(installation, result) == _usual_results[key]

@@ -90,9 +90,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, environment: "1"}
             exp_annotations:
-              summary: The last run on environment 1 failed
+              summary: The last sync of environment 1 failed
               description: >-
-                Find the run with `configdb-sync history list --env 1`, then see
+                Find the sync's ID with `configdb-sync history list --env 1`, then see
                 `configdb-sync history show ID --env 1`.
       - eval_time: 2h
         alertname: ConfigDBSyncNodesFailed
@@ -152,7 +152,7 @@ tests:
             exp_annotations:
               summary: In environment 1, a = 1 failed on node 2
               description: >-
-                No further node gets this value. Set another one, or try it again with
+                This value will not be deployed to any more nodes. Set a different value, or retry with
                 `configdb-sync deploy --retry --env 1`.
   - name: changes that are not deployed, and an environment where that is unknown
     interval: 5m
@@ -178,4 +178,4 @@ tests:
           - exp_labels: {severity: info, environment: "2"}
             exp_annotations:
               summary: It is unknown whether the overrides of environment 2 are deployed
-              description: That takes Nailgun. Run `configdb-sync status` to see what is missing.
+              description: This check requires access to Nailgun. Run `configdb-sync status` to see what is missing.
