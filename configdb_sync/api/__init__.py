@@ -1,10 +1,13 @@
-"""The public Python API. It wires the other packages together, returns values and never prints.
+"""The public Python API.
 
-The modules here are the facade, whose entry point is ``workspace``. ``wiring`` builds the clients, runs and editors
-that they use, and ``admin`` serves the commands that have no public class. The features themselves are in the layers
-below.
+The API connects the other packages, which implement the features. It returns values and never prints.
 
-The names in ``public`` are imported on first use, because every command loads this package but needs only a part of it.
+- The modules directly in this package are the public interface. The entry point is the ``workspace`` module.
+- The ``wiring`` subpackage builds the clients, sync runs and override editors that the public interface uses.
+- The ``admin`` subpackage implements the commands that have no public class.
+
+The exported names are listed in the ``public`` module. They are imported on first use, because every command loads this
+package but needs only a part of it.
 """
 
 import importlib
@@ -15,7 +18,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        # Python also asks for the submodules that are not loaded yet. Their names are in lower case.
+        # Python also calls this function for submodules that are not loaded yet. Their names are lowercase.
         if name == "__all__" or name[:1].isupper():
             public = importlib.import_module(f"{__name__}.public")
             if hasattr(public, name):

@@ -1,4 +1,4 @@
-"""Argument types that mean the same in every method of the API."""
+"""Argument types and defaults that are shared by the API's methods."""
 
 from __future__ import annotations
 
@@ -10,29 +10,39 @@ from configdb_sync.configdb.client.changes import parse_levels
 from configdb_sync.errors import SettingsError
 
 DEFAULT_BATCH_SIZE = "20%"
-"""How many nodes ``deploy`` redeploys at once."""
+"""The share of the nodes that ``deploy`` redeploys in one batch by default."""
 
 REMOVED_DEPLOY_ARGUMENTS = dict.fromkeys(
     ("quick", "task"),
-    "with only some of the tasks, services could keep the old value. Leave it out, or override a service option such as"
-    " nova.conf:DEFAULT/debug, which needs no task",
+    "omit this argument, because services could keep the old value if only some tasks ran."
+    " To deploy without running tasks,"
+    " override a service option such as nova.conf:DEFAULT/debug",
 )
-"""The arguments that ``deploy`` had up to release 0.1.1, each with the reason and what to use instead."""
+"""The ``deploy`` arguments that were removed after release 0.1.1, each mapped to the hint for its error."""
 
 Key: TypeAlias = str | Sequence[str]
-"""A key in Puppet's syntax (``a."b.c".d``), or its segments."""
+"""A key, either as a string in Puppet's dotted syntax (``a."b.c".d``) or as a sequence of segments."""
 
 Level: TypeAlias = str | None
-"""A level of ConfigDB's hierarchy, such as ``nodes=node-2`` or ``role=compute,nodes=2``. ``/`` is the environment's."""
+"""A level in ConfigDB's hierarchy, such as ``nodes=node-2`` or ``role=compute,nodes=2``.
+
+Both ``/`` and None mean the environment level.
+"""
 
 
 def parse_level(level: Level) -> LevelPath:
-    """Return the names and values of a level, with node names unresolved. Raises ``SettingsError``."""
+    """Parse a level into ``(name, value)`` pairs, without resolving node names.
+
+    Raises ``SettingsError`` if the syntax is invalid.
+    """
     return () if level is None or level == "/" else parse_levels([level])
 
 
 def reject_removed_arguments(names: Iterable[str]) -> None:
-    """Raise ``SettingsError`` for one of the ``REMOVED_DEPLOY_ARGUMENTS``, and ``TypeError`` for any other name."""
+    """Reject any extra keyword arguments that were passed to ``deploy`` or ``plan_rollout``.
+
+    Raises ``SettingsError`` for a name in ``REMOVED_DEPLOY_ARGUMENTS``, and ``TypeError`` for any other name.
+    """
     for name in names:
         if name not in REMOVED_DEPLOY_ARGUMENTS:
             raise TypeError(f"unexpected keyword argument {name!r}")

@@ -30,11 +30,17 @@ _DOCUMENT_KINDS = (VALUES, OVERRIDES)
 
 @dataclass(frozen=True)
 class Config:
-    """The raw documents of one environment, with ConfigDB's semantics: a top-level key is replaced as a whole.
+    """Read and write the raw ConfigDB documents of one environment.
 
-    ``level`` defaults to the environment's own. A method that writes adds one history entry, which records ``reason``,
-    and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in which
-    case nothing has changed, ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
+    ConfigDB's merge behavior applies: an override replaces a whole top-level key. In every method, ``level`` defaults
+    to the environment level.
+
+    Each method that writes adds one history entry, which records ``reason``, and then reapplies the override rules to
+    the changed data. These methods can raise the following errors:
+
+    - ``SettingsError`` or ``UnknownNameError`` if an argument is invalid. Nothing has changed in that case.
+    - ``BusyError`` if a sync keeps the environment locked.
+    - ``ConfigDBError`` if a request to ConfigDB fails.
     """
 
     environment_id: int
@@ -49,10 +55,19 @@ class Config:
         kind: str | None = None,
         show_secrets: bool = True,
     ) -> Json:
-        """Return a level's effective data, or with ``kind`` only its own ``values`` or ``overrides``.
+        """Return a data source's effective data at a level.
 
-        The result is plain data that can be written back, so secrets are masked only if ``show_secrets`` is false.
-        Raises ``NoSuchKeyError``.
+        Args:
+            data_source: The name of the data source, such as ``globals``.
+            key: The key to read. By default, the whole document is returned.
+            level: The level to read, such as ``nodes=2``.
+            kind: Pass ``"values"`` or ``"overrides"`` to read that document at this level instead of the effective
+                data.
+            show_secrets: Pass False to mask secrets. They are unmasked by default, so that the result can be written
+                back.
+
+        Raises:
+            NoSuchKeyError: The key does not exist.
         """
         path = () if key is None else parse_key(key)
         _check_document_kind(kind)
@@ -74,7 +89,11 @@ class Config:
     def get_with_levels(
         self, data_source: str, key: Key | None = None, *, level: Level = None, show_secrets: bool = True
     ) -> dict[str, tuple[Json, str]]:
-        """Return the effective value of ``key``, or of each top-level key, and the level that it comes from."""
+        """Return effective values together with the levels that they come from.
+
+        The result maps each key to a ``(value, level)`` pair. It contains only ``key`` if you specify one, and all
+        top-level keys otherwise.
+        """
         path = () if key is None else parse_key(key)
         with self._open_documents() as documents:
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
@@ -89,7 +108,7 @@ class Config:
         return {name: (block, origin) for (name, block), origin in zip(value.items(), origins, strict=True)}
 
     def resolve_level(self, level: Level) -> LevelPath:
-        """Return the complete path of a level, which need not exist yet."""
+        """Return the full path of a level as ``(name, value)`` pairs. The level does not have to exist yet."""
         with self._open_documents() as documents:
             return documents.resolve_levels(parse_level(level), allow_new=True)
 
@@ -106,7 +125,10 @@ class Config:
         change_type: bool = False,
         dry_run: bool = False,
     ) -> RawResult:
-        """Set one of a level's values, or all of them if ``key`` is None. See ``override`` for the options."""
+        """Set a key in a level's values document.
+
+        If ``key`` is None, ``value`` replaces the whole document. See ``override`` for the other arguments.
+        """
         with self._edit_documents(dry_run=dry_run) as documents, _add_new_node_hint():
             level_paths = _resolve_target_levels(documents, level, new_node=new_node)
             return _write_assignments(
@@ -130,7 +152,7 @@ class Config:
         reason: str | None = None,
         dry_run: bool = False,
     ) -> RawResult:
-        """Delete one of a level's values, or all of them."""
+        """Delete a key from a level's values document, or delete every key if ``all_keys`` is true."""
         _require_key_or_all_keys(VALUES, has_key=key is not None, all_keys=all_keys)
         path = None if key is None else parse_key(key)
         with self._edit_documents(dry_run=dry_run) as documents:
@@ -151,16 +173,23 @@ class Config:
         change_type: bool = False,
         dry_run: bool = False,
     ) -> RawResult:
-        """Write raw overrides. They block the rules on the same top-level keys.
+        """Write raw overrides.
+
+        A raw override blocks any rules that apply to the same top-level key.
 
         Args:
-            values: JSON values by key. The key None stands for all raw overrides of the data source.
-            data_source: By default, the one that Puppet reads each key from.
-            node, role: Instead of ``level``, the levels of these nodes and of those that have the role now.
-            new_key: Accept keys that no node of the level has.
-            new_node: Accept a node that has not been synced yet.
-            change_type: Accept values whose type differs from that of the values they replace.
-            dry_run: Validate and return the result, but change nothing.
+            values: A mapping of keys to JSON values, or a sequence of ``(key, value)`` pairs. If the key is None, the
+                value replaces all raw overrides of the data source.
+            data_source: The data source to change. By default, each key is written to the data source that Puppet reads
+                it from.
+            level: The level to write to, such as ``nodes=2``.
+            node: Write to the levels of these nodes. Cannot be combined with ``level``.
+            role: Write to the levels of the nodes that currently have these roles. Cannot be combined with ``level``.
+            reason: The reason to record in the history.
+            new_key: Allow keys that do not exist on any node of the level.
+            new_node: Allow a node that has not been synced yet.
+            change_type: Allow a new value to have a different type than the current value.
+            dry_run: Validate the change and return the result without changing anything.
         """
         pairs = list(values.items()) if isinstance(values, Mapping) else values
         with self._edit_documents(dry_run=dry_run) as documents, _add_new_node_hint():
@@ -208,7 +237,7 @@ class Config:
 
 
 def _require_data_source(data_source: str | None) -> str:
-    """Return the data source of an operation that cannot infer it. Raises ``SettingsError`` for None."""
+    """Return ``data_source``, or raise ``SettingsError`` if it is None."""
     if data_source is None:
         raise SettingsError("no data source was given", hint="give `data_source`")
     return data_source
@@ -216,7 +245,7 @@ def _require_data_source(data_source: str | None) -> str:
 
 @contextmanager
 def _add_new_node_hint() -> Iterator[None]:
-    """Add the option ``new_node`` to the hint of an ``UnknownNodeError``."""
+    """If the block raises ``UnknownNodeError``, suggest the ``new_node`` argument in the error's hint."""
     try:
         yield
     except UnknownNodeError as error:
@@ -236,7 +265,10 @@ def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> Non
 
 
 def _mask_value(view: OverrideView, address: DocumentAddress, document: Document, path: KeyPath) -> Json:
-    """Return the value at ``path`` with secrets masked. Raises ``DamagedRulesError``: any value might be sensitive."""
+    """Return the value at ``path`` with secrets masked.
+
+    Raises ``DamagedRulesError`` if the rules cannot be read, because they determine which values are sensitive.
+    """
     if address.data_source != BOOKKEEPING_DATA_SOURCE:
         masker = view.load_masker(view.storage.read_rules_for_levels([address.levels]), address.levels)
         return masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
@@ -249,7 +281,10 @@ def _mask_value(view: OverrideView, address: DocumentAddress, document: Document
 def _resolve_target_levels(
     documents: RawDocuments, level: Level, node: Names | None = None, role: Names | None = None, *, new_node: bool
 ) -> list[LevelPath]:
-    """Return the path of ``level``, or the paths of the selected nodes. ``new_node`` accepts unknown nodes."""
+    """Return the level paths to change: either the path of ``level``, or one path per selected node.
+
+    Unknown nodes are allowed only if ``new_node`` is true.
+    """
     inventory = documents.view.inventory
     names, roles = parse_names(node, "node"), parse_names(role, "role")
     if not names and not roles:
@@ -283,7 +318,10 @@ def _write_assignments(
             )
         if key is None:
             if len(pairs) > 1:
-                raise SettingsError("a whole data source cannot be combined with keys", hint="give only one of them")
+                raise SettingsError(
+                    "one call cannot both replace a whole data source and set individual keys",
+                    hint="give only one of them",
+                )
             source = _require_data_source(data_source)
             check_value((source,), value)
             return raw_edits.replace_documents(documents, level_paths, source, kind, value, reason=reason)

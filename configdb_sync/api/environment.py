@@ -1,6 +1,6 @@
-"""One Fuel environment and the operations on it.
+"""The ``Environment`` class, which provides the operations on one Fuel environment.
 
-Each operation imports its implementation when it is called, so that a lookup does not wait for the code of a sync.
+Each method imports its implementation lazily, so that a lookup, for example, does not have to load the sync code.
 """
 
 from __future__ import annotations
@@ -43,12 +43,18 @@ if TYPE_CHECKING:
     from configdb_sync.core.sync.report.progress import ProgressListener
 
 Side = Literal["node", "configdb"]
-"""The side that wins when a change is ambiguous."""
+"""The side whose data is used when a sync cannot tell whether the node or ConfigDB should take precedence."""
 
 
 @dataclass(frozen=True)
 class Environment:
-    """An environment, as returned by ``Workspace.environment``. A ``source`` of None means that of the last sync."""
+    """A Fuel environment, as returned by ``Workspace.environment``.
+
+    Attributes:
+        id: The environment's ID in Fuel.
+        source: Where the nodes' files are read from: ``"mcollective"``, ``"nailgun"`` or a directory. If it is None,
+            the source of the last sync is used.
+    """
 
     id: int
     session: Session = field(repr=False)
@@ -69,21 +75,29 @@ class Environment:
         return Overrides(self.id, self.session, self.source)
 
     def check_source(self) -> None:
-        """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
+        """Check that a sync could access the nodes' files, without changing anything.
+
+        Raises:
+            ConfigDBSyncError: The files cannot be accessed.
+        """
         from configdb_sync.api.wiring import runs
 
         options = runs.build_run_options(self.session.settings, self.id)
         runs.check_source(self.session, self._get_source_or_last_used(), options)
 
     def check_tenant(self) -> None:
-        """Raise ``SettingsError`` if the workspace's argument ``tenant`` is not the environment's owner (F11).
+        """Check that the ``tenant`` passed to ``Workspace`` owns this environment (F11).
 
-        A new environment has no owner yet. Plans, rollouts and syncs outside a deployment begin with this check.
+        A new environment passes the check, because it has no owner yet. Plans, rollouts and syncs run this check
+        automatically, except for syncs that are part of a Fuel deployment.
+
+        Raises:
+            SettingsError: A different tenant owns the environment.
         """
         reject_other_tenant(self.session, self.id)
 
     def _get_source_or_last_used(self) -> str | Path:
-        """Return the source that the caller chose, else the source of the last sync."""
+        """Return the source that the caller specified, falling back to the source of the last sync."""
         from configdb_sync.api.wiring.sources import find_last_source
 
         return find_last_source(self.session, self.id) if self.source is None else self.source
@@ -101,7 +115,7 @@ class Environment:
 
     @property
     def history(self) -> History:
-        """The environment's runs and changes."""
+        """The environment's history of sync runs and changes."""
         from configdb_sync.api.history import History
 
         return History(self.id, self.session, lambda: self.id)
@@ -115,16 +129,21 @@ class Environment:
         node_changes: Literal["upload", "keep", "undo"] = "upload",
         listener: ProgressListener | None = None,
     ) -> Plan:
-        """Return what ``sync`` would change, without changing anything (U20).
+        """Return the changes that ``sync`` would make, without changing anything (U20).
 
-        ``node`` and ``role`` select nodes; the default is all. ``accept`` resolves ambiguous changes in favor of one
-        side. ``listener`` is notified as each node finishes.
+        Problems on individual nodes are reported in the plan instead of being raised.
 
-        ``node_changes`` says what happens to changes that were made on a node (U36). ``keep`` leaves them in the files
-        and out of ConfigDB. ``undo`` restores the files, also if a sync outside a deployment has uploaded the changes.
+        Args:
+            node, role: Limit the plan to these nodes or roles. By default, all nodes are included.
+            accept: Resolve ambiguous changes in favor of the ``"node"`` or of ``"configdb"``.
+            node_changes: How to handle changes that were made to the files on a node (U36). ``"upload"`` uploads them
+                to ConfigDB. ``"keep"`` leaves them in the files without uploading them. ``"undo"`` restores the files,
+                even if a sync outside a deployment has already uploaded the changes.
+            listener: An object that is notified as each node finishes.
 
-        Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if
-        ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
+        Raises:
+            SettingsError: An argument is invalid, or the source is missing.
+            ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
         from configdb_sync.api.wiring import runs
 
@@ -149,20 +168,27 @@ class Environment:
         on_note: Callable[[str], None] | None = None,
         supervise: Callable[[SyncJob], AbstractContextManager[object]] = nullcontext,
     ) -> Report:
-        """Upload the nodes' settings, write the effective data to their files, and return the report (U14).
+        """Upload the nodes' settings, write the effective data to their files, and return a report (U14).
 
-        In addition to the arguments of ``plan``:
+        Once the sync has started to process nodes, failures are reported instead of raised. Always check
+        ``Report.exit_code``.
 
-        - ``within``: sync no nodes but those with these IDs. Unlike with ``node``, they may be offline or gone.
-        - ``digest``: apply exactly the plan with this digest, or nothing.
-        - ``stage``: run as this stage of a deployment (F5). In a batch of ``deploy``, it syncs only that batch.
-        - ``run_id``: an ID that no earlier run had. By default a new one is generated.
-        - ``on_note``: is called with a message if nodes are skipped because they are in another environment.
-        - ``supervise``: returns a context manager that encloses the run, such as a watchdog.
+        Args:
+            node, role, accept, node_changes, listener: See ``plan``.
+            within: Limit the sync to the nodes with these IDs. Unlike ``node``, this argument may include nodes that
+                are offline or no longer exist.
+            digest: The digest of an earlier plan. The sync proceeds only if its changes match that plan exactly.
+            stage: Run as this stage of a Fuel deployment (F5). During a rollout, a stage syncs only the nodes in the
+                current batch.
+            run_id: A unique ID for this run. By default, a new ID is generated.
+            on_note: Called with a message if nodes are skipped because they belong to another environment.
+            supervise: A function that returns a context manager, such as a watchdog. The sync runs inside that context.
 
-        Raises what ``plan`` raises, ``BusyError`` if another run keeps the environment locked, and
-        ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
-        are reported instead of raised: check ``Report.exit_code``.
+        Raises:
+            SettingsError: An argument is invalid, or the source is missing.
+            BusyError: Another run keeps the environment locked.
+            PlanChangedError: The current plan does not match ``digest``.
+            ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
         from configdb_sync.api.wiring import runs
         from configdb_sync.api.wiring.tracking import find_running_batch
@@ -176,7 +202,7 @@ class Environment:
             options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)
         )
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
-        if stage is None:  # A deployment must not fail over this, so it gets only the warning below.
+        if stage is None:  # A tenant mismatch must not fail a deployment, so a stage only logs the warning below.
             self.check_tenant()
         job = runs.SyncJob(session, options)
         with supervise(job):
@@ -184,24 +210,30 @@ class Environment:
                 selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
-        # This follows the run, because a new state learns the owner only then, from ConfigDB.
+        # Warn after the run. With an empty state directory, the owner is unknown until the run reads it from ConfigDB.
         warn_about_other_tenant(session, self.id)
         job.report_missed_stages()
-        job.report_untried_changes(report, source)
+        job.report_unverified_changes(report, source)
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return report
 
     def finish_new_nodes(self) -> list[str]:
-        """Check the nodes after a deployment by Fuel, and return their IDs (U38, U42).
+        """Check the nodes' services after a Fuel deployment, and return the IDs of the checked nodes (U38, U42).
 
-        The nodes that Fuel has just installed are made to read their service options. Deployed nodes that got a change
-        without a rollout are only observed. If a daemon is down, the change is blocked. An option that Fuel's tasks
-        may have taken from a daemon no longer counts as deployed.
+        The plugin calls this method after the ``post`` stage. It does the following:
 
-        The plugin starts this after the stage ``post``. It restarts no controller, and does nothing while a rollout
-        runs or has left a batch open.
-        Raises ``RolloutFailedError`` if a service stays down, and the errors of ``plan_rollout``.
+        - On newly installed nodes, it makes the services load their overridden options. It never restarts services on a
+          controller.
+        - On existing nodes that received a change outside a rollout, it only checks the health of the services.
+        - If a daemon is down, it blocks the change.
+        - If Fuel's tasks may have reset an option in a running daemon, it marks the option as not deployed.
+
+        The method does nothing while a rollout is running or has left an unfinished batch.
+
+        Raises:
+            RolloutFailedError: A service remains down.
+            ConfigDBSyncError: Any of the errors that ``plan_rollout`` can raise.
         """
         from configdb_sync.api.wiring import rollout
 
@@ -219,21 +251,26 @@ class Environment:
         noop: bool = False,
         **removed: Never,
     ) -> RolloutPlan:
-        """Return what ``deploy`` would do, without changing anything (U34).
+        """Return the plan that ``deploy`` would follow, without changing anything (U34).
 
-        It covers the nodes on which an override was set, changed, removed or has expired since their last deployment,
-        whether or not that is synced. It works without Nailgun.
+        The plan includes every node whose overrides have changed since its last deployment, even if the change is not
+        synced yet. Removed and expired overrides count as changes. This method does not require Nailgun.
 
         Args:
-            node, role: Deploy only these nodes. The default is all.
-            redeploy: Run all tasks even on a node that only gets service options, and so needs none (U38).
-            retry: Also deploy the changes that have failed and are uncorrected. Otherwise they stay blocked (U39).
-            batch: How many nodes to deploy at once after the clusters and the canaries: ``5`` or ``"20%"``.
-            together: The clusters, such as ``"controller"``, whose members go at once instead of one at a time (U37).
-            noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
+            node, role: Limit the rollout to these nodes or roles. By default, all nodes are considered.
+            redeploy: Run all Fuel tasks even on nodes where only service options have changed. By default, no tasks run
+                on such nodes (U38).
+            retry: Also deploy changes that failed earlier and have not been corrected. By default, they remain blocked
+                (U39).
+            batch: The number of nodes per batch, such as ``5`` or ``"20%"``. It does not apply to cluster members and
+                canary nodes, which are deployed first.
+            together: Deploy all members of these clusters, such as ``"controller"``, concurrently instead of one at a
+                time (U37).
+            noop: Run Puppet in noop mode, so that nothing is changed or deployed.
 
-        Raises ``SettingsError`` for invalid arguments, such as the former ``quick`` and ``task``, and another
-        ``ConfigDBSyncError`` if ConfigDB or Nailgun fails.
+        Raises:
+            SettingsError: An argument is invalid. This includes the removed ``quick`` and ``task`` arguments.
+            ConfigDBSyncError: A request to ConfigDB or Nailgun failed.
         """
         from configdb_sync.api.wiring import rollout
 
@@ -266,25 +303,39 @@ class Environment:
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
 
-        A node that only gets service options runs no task, and gets its old lines back if it fails (U38).
+        Services may restart. The rollout stops if a task fails, or if a health check that passed before a batch fails
+        after it. If an interrupted rollout left an unfinished batch, that batch is finished first.
 
-        Services may restart. It stops if a task fails, or if what was healthy before a batch no longer is. A batch
-        that an interrupted call left behind is finished first. In addition to the arguments of ``plan_rollout``:
+        If only service options have changed on a node, they are written directly, without running Fuel tasks. If that
+        node then fails, the options are rolled back (U38).
 
-        - ``check``: a shell command to run after each batch. The rollout stops unless it exits with 0 (U37).
-        - ``health_timeout``: how long the services may take to be stable, such as ``10m``, instead of 150 seconds.
-        - ``allow_stop``: the services that the change is meant to stop, as names or globs.
-        - ``allow_degraded``: deploy a member of a cluster although another one is offline or unhealthy.
-        - ``allow_agent_restart``: restart Neutron's L3 and DHCP agents if they lack an option. That loses traffic.
-        - ``allow_saved_changes``: run tasks although their nodes then get what was saved in Fuel but not deployed.
-        - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
-        - ``listener``: is notified of each sync and batch, of the transactions' progress, and of the health waits.
-        - ``interruption``: its method ``request`` stops the rollout without leaving a batch open (U39).
+        Once the rollout has started its work, failures are reported instead of raised. Always check
+        ``RolloutReport.exit_code``. If an exception is raised, its notes describe any unfinished work.
 
-        Raises what ``plan_rollout`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
-        ``BusyError`` if a transaction or another rollout is running, and an ``UnsafeError`` such as
-        ``UndeployedChangesError`` or ``DegradedClusterError``. Once anything has been done, failures are reported
-        instead: check ``RolloutReport.exit_code``. An exception has a note for each thing that is still open.
+        Args:
+            node, role, redeploy, retry, batch, together, noop: See ``plan_rollout``.
+            check: A shell command to run after each batch. A nonzero exit code stops the rollout (U37).
+            health_timeout: How long to wait for the services to become stable, such as ``"10m"``. The default is 150
+                seconds.
+            allow_stop: The services that the change is expected to stop, as names or glob patterns.
+            allow_degraded: Deploy a cluster member even if another member is offline or unhealthy.
+            allow_agent_restart: Restart Neutron's L3 and DHCP agents if they have not loaded an option. The restart
+                interrupts network traffic.
+            allow_saved_changes: Run Fuel tasks even if this also applies changes that were saved in Fuel but not yet
+                deployed.
+            confirm: A function that receives the plan and returns whether to proceed. It is called again if the sync
+                extends the plan. By default, the rollout proceeds without confirmation.
+            listener: An object that is notified of each sync, each batch, the progress of Fuel's transactions, and each
+                wait for services to become healthy.
+            interruption: Call this object's ``request`` method to stop the rollout without leaving an unfinished batch
+                (U39).
+
+        Raises:
+            SettingsError: An argument is invalid, Nailgun is not configured, or the plugin is not enabled.
+            BusyError: A Fuel transaction or another rollout is running.
+            UnsafeError: A safety check failed. Subclasses include ``UndeployedChangesError`` and
+                ``DegradedClusterError``.
+            ConfigDBSyncError: A request to ConfigDB or Nailgun failed.
         """
         from configdb_sync.api.wiring import rollout
         from configdb_sync.core.deploy.execute.rollout import RolloutListener
@@ -326,23 +377,28 @@ class Environment:
         show_secrets: bool = False,
         ask_nodes: bool = True,
     ) -> LookupResult:
-        """Return what Puppet reads for a key, according to the effective data in ConfigDB (U24).
+        """Return the value that Puppet reads for a key, according to the effective data in ConfigDB (U24).
 
         Args:
-            key: A number in it selects an item of a list.
-            node, role: The nodes to ask. At least one is required, and all must read the same value.
-            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. With ``explain``, the default
-                is that of the tasks that may read the key, if they agree. Otherwise it is ``first``, except that
-                ``configuration`` is merged, as by all of Fuel's tasks.
-            explain: Also list the documents that have the key, and its readers (U33).
-            files: Read this directory of node trees instead of ConfigDB.
-            hiera_yaml: Use the hierarchy in this file instead of the node's own.
-            calling_class, calling_module: The Puppet code that makes the lookup.
-            show_secrets: Do not mask ``display_value`` and the explanation. ``value`` is never masked.
-            ask_nodes: For a service option that Hiera lacks, return the value in the nodes' files, or else the
-                service's default. An explanation also gets the option's type and help (U38).
+            key: The key to look up. A numeric segment selects a list item.
+            node, role: The nodes on which to look up the key. At least one node is required, and the value must be the
+                same on all of them.
+            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is ``first``, with
+                two exceptions. The ``configuration`` key is merged, as it is in all Fuel tasks. With ``explain``, if
+                all tasks that may read the key use the same behavior, that behavior is the default.
+            explain: Also list the documents that contain the key, and the tasks that may read it (U33).
+            files: Read the nodes' files from this directory instead of using ConfigDB.
+            hiera_yaml: Use the hierarchy in this file instead of the node's hierarchy.
+            calling_class, calling_module: The Puppet class and module that perform the lookup.
+            show_secrets: Do not mask secrets in the result's ``display_value`` and explanation. The result's ``value``
+                is never masked.
+            ask_nodes: Query the nodes if the key is a service option that is not set in Hiera. The result is then the
+                value in the service's configuration file, or the service's default. An explanation also includes the
+                option's type and help text (U38).
 
-        Raises ``SettingsError`` for invalid arguments or if the nodes disagree, and ``ConfigDBError``.
+        Raises:
+            SettingsError: An argument is invalid, or the selected nodes have different values.
+            ConfigDBError: A request to ConfigDB failed.
         """
         return look_up_key(
             replace(self.session, show_secrets=show_secrets),
@@ -368,10 +424,18 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> SearchResult[KeyMatch]:
-        """Return the keys whose dotted path contains the glob ``pattern``, on all or the selected nodes (U26).
+        """Search the nodes' data for keys that match a pattern (U26).
 
-        ``value`` is a glob too, unless ``exact`` is set. Without ``show_secrets``, a secret is masked, and is matched
-        only by its exact value. Raises ``SettingsError`` and ``ConfigDBError``.
+        Args:
+            pattern: A glob pattern that may match any part of a key's dotted path.
+            value: Return only the keys whose value matches this glob pattern.
+            exact: Treat ``value`` as a literal value instead of a glob pattern.
+            node, role: Search only these nodes or roles. By default, all nodes are searched.
+            show_secrets: Do not mask secrets. A masked secret matches only if ``value`` equals it exactly.
+
+        Raises:
+            SettingsError: An argument is invalid.
+            ConfigDBError: A request to ConfigDB failed.
         """
         parsed_pattern = parse_pattern(pattern, value, exact=exact)
         with _open_nodes(self, node, role, show_secrets=show_secrets) as nodes:
@@ -401,9 +465,18 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> Comparison:
-        """Compare all or the selected nodes with each other, or with those of an ``other`` environment (U26).
+        """Compare this environment's nodes with each other, or with the nodes of another environment (U26).
 
-        Raises ``MissingKeyError`` if no node has ``key``, ``SettingsError`` and ``ConfigDBError``.
+        Args:
+            other: The environment to compare with.
+            key: Compare only this key.
+            node, role: Compare only these nodes or roles. ``node`` cannot be combined with ``other``.
+            show_secrets: Do not mask secrets.
+
+        Raises:
+            MissingKeyError: The key does not exist on any of the nodes.
+            SettingsError: An argument is invalid.
+            ConfigDBError: A request to ConfigDB failed.
         """
         path = None if key is None else parse_key(key)
         if other is not None and parse_names(node, "node"):

@@ -1,4 +1,4 @@
-"""``Environment.history`` and ``Workspace.history``: runs and changes in one log, and undo (U14, U17)."""
+"""``Environment.history`` and ``Workspace.history``: list sync runs and changes, and undo changes (U14, U17)."""
 
 from __future__ import annotations
 
@@ -40,10 +40,14 @@ _NUMBER_PATTERN = re.compile(r"[0-9]{1,7}")  # Eight digits could be an abbrevia
 
 @dataclass(frozen=True)
 class History:
-    """The runs and changes of one environment, or of all if ``environment_id`` is None.
+    """The history of sync runs and configuration changes.
 
-    An entry's ID is a change's number, the beginning of a run's ID, or ``"last"``. Changes are numbered per
-    environment: ``get_default_environment_id`` returns the environment that such a number refers to.
+    To identify an entry, pass a change number, a prefix of a run ID, or ``"last"``.
+
+    Attributes:
+        environment_id: The environment to read, or None for all environments.
+        get_default_environment_id: A function that returns the environment in which to look up a change number. Each
+            environment numbers its changes separately.
     """
 
     environment_id: int | None
@@ -51,9 +55,13 @@ class History:
     get_default_environment_id: Callable[[], int] = field(repr=False)
 
     def list(self, *, limit: int | None = None, since: str | date | timedelta | None = None) -> Log:
-        """Return the newest entries: 20 by default, or all ``since`` a time or a duration ago.
+        """Return the most recent history entries.
 
-        If ConfigDB is unavailable, the runs are still returned, and the error is in the log's ``errors``.
+        If ConfigDB is unavailable, the sync runs are still returned, and the error is added to ``Log.errors``.
+
+        Args:
+            limit: The maximum number of entries. The default is 20, or no limit if ``since`` is given.
+            since: Return only the entries since this time. A duration such as ``"8h"`` is counted back from now.
         """
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
@@ -62,7 +70,7 @@ class History:
         selected_environment_id = self.session.settings.env if self.environment_id is None else self.environment_id
         with self._open_run_store() as run_store:
             runs = run_store.list_recent(selected_environment_id, limit, since=start_time)
-            # Include environments with successful syncs, because their plugin settings may name another ConfigDB.
+            # Include environments with successful syncs, because their plugin settings may use another ConfigDB.
             if selected_environment_id is None:
                 environment_ids = run_store.list_synced_environments()
             else:
@@ -90,7 +98,13 @@ class History:
         return Log(entries[:limit], errors)
 
     def show(self, entry_id: str | int = LAST) -> RunDetails | ChangeDetails:
-        """Return one run or change, or raise ``SettingsError``. A run can be read while ConfigDB is unavailable."""
+        """Return the details of one sync run or change.
+
+        A sync run can be read even while ConfigDB is unavailable.
+
+        Raises:
+            SettingsError: ``entry_id`` does not identify an entry.
+        """
         if _NUMBER_PATTERN.fullmatch(str(entry_id)):
             return self._read_change_details(self.get_default_environment_id(), int(entry_id))
         if entry_id != LAST:
@@ -108,10 +122,20 @@ class History:
         return replace(self._read_run_details(entry.id), errors=log.errors)
 
     def undo(self, entry_id: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
-        """Reverse a change, and record that as a new entry. ``"last"`` means the last change, never a run.
+        """Undo a change, and record the undo as a new history entry.
 
-        Restored rules get their reason, author and expiry back. Raises ``UndoConflictError`` if the same rules or keys
-        have changed since, another ``SettingsError`` for a run or an unknown ID, ``BusyError`` and ``ConfigDBError``.
+        Restored rules keep their original reason, author and expiry time.
+
+        Args:
+            entry_id: A change number, or ``"last"`` for the most recent change. Sync runs cannot be undone.
+            reason: The reason to record in the history.
+            dry_run: Return the result without changing anything.
+
+        Raises:
+            UndoConflictError: The same rules or keys were changed again later.
+            SettingsError: ``entry_id`` is unknown or refers to a sync run.
+            BusyError: A sync keeps the environment locked.
+            ConfigDBError: A request to ConfigDB failed.
         """
         hint = "a run cannot be undone: undo the change that it applied, and sync again"
         revision = _parse_number_or_last(entry_id, "change", f"{hint}; see `configdb-sync history list`")
@@ -121,7 +145,13 @@ class History:
             return undo_change(RawEditor(editor), revision, reason=reason)
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
-        """Return the versions of a data source's overrides, or of its values. They include other tools' writes."""
+        """Return the version history of one ConfigDB document, including versions written by other tools.
+
+        Args:
+            data_source: The name of the data source.
+            level: The document's level. The default is the environment level.
+            values: Select the values document instead of the overrides document.
+        """
         check_not_bookkeeping(data_source)
         environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)
@@ -133,7 +163,7 @@ class History:
             yield RunStore(database, self.session.clock)
 
     def _uses_other_configdb(self, environment_id: int) -> bool:
-        """Return whether an environment's plugin settings name a different ConfigDB than this session's."""
+        """Return whether an environment's plugin settings specify a different ConfigDB than this session uses."""
         return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
 
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
@@ -167,10 +197,12 @@ class History:
 
 @dataclass(frozen=True)
 class DocumentHistory:
-    """The versions of one raw document. A version is a number or ``"last"``; version 0 is the empty document.
+    """The version history of one raw ConfigDB document.
 
-    The methods raise ``NoSuchEntryError`` for a version that is not kept, and ``UnsupportedError`` on tuning-box,
-    which keeps none.
+    To identify a version, pass its number or ``"last"``. Version 0 is the empty document.
+
+    The methods raise ``NoSuchEntryError`` if the requested version is not stored. They raise ``UnsupportedError`` if
+    the server is tuning-box, which does not store versions.
     """
 
     environment_id: int
@@ -180,12 +212,12 @@ class DocumentHistory:
     kind: str
 
     def list(self) -> tuple[DocumentAddress, Sequence[DocumentVersion]]:
-        """Return the document's resolved address, and its versions, the newest first."""
+        """Return the document's resolved address and a list of its versions, newest first."""
         with self._open_versions() as document:
             return document.address, document.versions
 
     def diff(self, old: int | None = None, new: str | int = LAST, *, show_secrets: bool = False) -> VersionDiff:
-        """Return the differences between two versions. ``old`` defaults to the one before ``new``."""
+        """Return the differences between two versions. ``old`` defaults to the version before ``new``."""
         with self._open_versions(show_secrets=show_secrets) as document:
             return document.compare(old, _parse_number_or_last(new, "version"))
 
@@ -194,7 +226,7 @@ class DocumentHistory:
         session = replace(self.session, show_secrets=show_secrets)
         with open_view(session, self.environment_id) as view:
             documents = RawDocuments(view)
-            # A node that has been forgotten still has versions.
+            # Allow unknown nodes, because document versions remain after `node forget`.
             address = documents.locate(
                 documents.resolve_levels(parse_level(self.level), allow_new=True), self.data_source
             )

@@ -27,7 +27,9 @@ from configdb_sync.operations.findings.store import FindingStore
 class KnownNode(Node):
     """A node that has been synced.
 
-    ``is_missing`` means that the last full sync did not find it, and ``is_removed`` that it no longer exists.
+    Attributes:
+        is_missing: Whether the last full sync failed to find the node.
+        is_removed: Whether the node no longer exists.
     """
 
     is_missing: bool = False
@@ -36,7 +38,12 @@ class KnownNode(Node):
 
 @dataclass(frozen=True)
 class NodeDetails:
-    """A node, the data sources that it reads (the highest priority first), and the overrides that apply to it."""
+    """The details of one node, as returned by ``EnvironmentNodes.show``.
+
+    Attributes:
+        hierarchy: The data sources that the node reads, highest priority first.
+        overrides: The overrides that apply to the node.
+    """
 
     node: KnownNode
     hierarchy: tuple[str, ...]
@@ -47,8 +54,11 @@ class NodeDetails:
 class EnvironmentNodes:
     """The nodes of one environment, as of their last sync.
 
-    Every method raises ``SettingsError`` for invalid arguments, in which case nothing has changed, and
-    ``ConfigDBError``. Changes wait for the environment like a sync does, and raise ``BusyError`` if it stays locked.
+    The methods can raise the following errors:
+
+    - ``SettingsError`` if an argument is invalid. Nothing has changed in that case.
+    - ``BusyError`` if a method that changes data times out while waiting for the environment lock.
+    - ``ConfigDBError`` if a request to ConfigDB fails.
     """
 
     environment_id: int
@@ -56,14 +66,17 @@ class EnvironmentNodes:
     source: str | Path | None = None
 
     def list(self, *, node: Names | None = None, role: Names | None = None) -> Sequence[KnownNode]:
-        """Return the nodes that exist, ordered by ID, or those with these names or roles."""
+        """Return the existing nodes ordered by ID, optionally filtered by name or role."""
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
         selected_nodes = inventory.select(*parse_selection(node, role))
         return [_build_known_node(selected_node, inventory) for selected_node in selected_nodes]
 
     def show(self, name: str | int, *, show_secrets: bool = False) -> NodeDetails:
-        """Return a node with its hierarchy and overrides, whose values are masked unless ``show_secrets`` is set."""
+        """Return a node's details, including its hierarchy and overrides.
+
+        Secrets in the override values are masked unless ``show_secrets`` is true.
+        """
         with open_view(replace(self.session, show_secrets=show_secrets), self.environment_id) as view:
             node = view.inventory.resolve(*parse_names(name, "node"))
             hierarchy = next((data.hierarchy for data in view.read_nodes([node], keys=())), ())
@@ -78,13 +91,21 @@ class EnvironmentNodes:
         reason: str | None = None,
         dry_run: bool = False,
     ) -> Replacement:
-        """Move the rules of node ``old``, which may be gone, to ``new`` in one history entry. They keep their metadata.
+        """Move the rules of one node to the node that replaces it.
 
-        Raw overrides are never copied: they are whole blocks, and hold the old node's addresses. ``new_node`` accepts
-        the ID of a node that has not been synced yet.
+        The rules keep their metadata, and the move is recorded as one history entry. Raw overrides are never copied,
+        because they are whole blocks that contain the old node's addresses.
 
-        Raises ``NoSuchRuleError`` if ``old`` has no rules, and ``RuleConflictError`` if ``new`` has a different rule
-        on one of their keys.
+        Args:
+            old: The node that is being replaced. It does not have to exist anymore.
+            new: The node that receives the rules.
+            new_node: Allow ``new`` to be the ID of a node that has not been synced yet.
+            reason: The reason to record in the history.
+            dry_run: Return the result without changing anything.
+
+        Raises:
+            NoSuchRuleError: The old node has no rules.
+            RuleConflictError: The new node already has a different rule for one of the keys.
         """
         with open_editor(self.session, self.environment_id, dry_run=dry_run) as editor:
             old_id, new_id = (editor.inventory.resolve_id(*parse_names(name, "node")) for name in (old, new))
@@ -93,12 +114,20 @@ class EnvironmentNodes:
     def forget(
         self, node: Names | None = None, *, remove: bool = False, remove_overrides: bool = False
     ) -> ForgetResult:
-        """Return what is stored about the named nodes, or about all nodes that are gone. ``remove`` deletes that data.
+        """List or delete the data that is stored for nodes that no longer exist.
 
-        A node is gone if it is neither in Nailgun nor in the environment's source directory. Without either, the
-        directory of the last sync is used. A node that has rules or raw overrides of its own is kept unless
-        ``remove_overrides`` is set. Failures to remove a document are part of the result. An environment that
-        was deleted in Fuel is forgotten with its last node: the status and the watch then omit it (U29).
+        A node no longer exists if it is neither in Nailgun nor in the environment's source directory. If neither of
+        these is configured, the source directory of the last sync is checked. Failures to delete a document are
+        reported in the result.
+
+        If the environment itself was deleted in Fuel, forgetting all of its nodes also forgets the environment. The
+        ``status`` and ``watch`` commands then omit it (U29).
+
+        Args:
+            node: The nodes to forget. The default is every node that no longer exists.
+            remove: Delete the data. By default, the data is only listed.
+            remove_overrides: Also delete nodes that have node-specific rules or raw overrides. By default, such nodes
+                are kept.
         """
         names = parse_names(node, "node")
         if remove_overrides and not remove:
@@ -107,7 +136,7 @@ class EnvironmentNodes:
             open_editor(self.session, self.environment_id, dry_run=not remove) as editor,
             closing(self.session.open_database()) as database,
         ):
-            # List the existing nodes under the lock, because the previous lock holder may have added some.
+            # List the existing nodes under the lock, because the previous lock holder may have added nodes.
             cleaner = RemovedNodeCleaner(editor, database, self._list_existing_nodes())
             if not remove:
                 return cleaner.find(names)
@@ -136,14 +165,16 @@ class EnvironmentNodes:
             if not has_nailgun:
                 if self.environment_id not in iter_environment_ids(source_nodes):
                     raise SettingsError(
-                        f"{source} has no node of environment {self.environment_id}, so it cannot show which are gone",
+                        f"{source} has no node of environment {self.environment_id},"
+                        " so it cannot be used to find removed nodes",
                         hint="check `source`, or set `nailgun`",
                     )
                 return ExistingNodes([*nodes_by_id.values()], source_nodes.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(
-                "only Nailgun or a directory of node trees can show that a node is gone",
-                hint="set `nailgun` or give a directory as `source`; a node that does not reply may still exist",
+                "Nailgun or a directory of node trees is needed to determine which nodes were removed",
+                hint="set `nailgun` or give a directory as `source`."
+                " MCollective is not enough, because a node that does not reply may still exist",
             )
         nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id, confirm=True)
         nodes_by_id |= {node.id: node for node in nailgun_nodes or ()}
@@ -151,7 +182,7 @@ class EnvironmentNodes:
 
 
 def _build_known_node(node: Node, inventory: Inventory) -> KnownNode:
-    """Return a copy of a node that also says whether it is missing or removed."""
+    """Convert a node to a ``KnownNode``, taking the missing and removed flags from the inventory."""
     return KnownNode(
         **vars(node), is_missing=node.id in inventory.missing_ids, is_removed=node.id in inventory.removed_ids
     )

@@ -39,7 +39,7 @@ from configdb_sync.core.overrides.validation import Proposal, Secret, unwrap_val
 from configdb_sync.errors import SettingsError
 
 REMOVE = ABSENT
-"""The value of a rule that removes its key."""
+"""Use this constant as a rule's value to remove the key instead of setting it."""
 
 
 class SetOptions(TypedDict, total=False):
@@ -60,11 +60,14 @@ class SetOptions(TypedDict, total=False):
 
 @dataclass(frozen=True)
 class Overrides:
-    """The overrides of one environment.
+    """List and change the overrides of one environment.
 
-    A method that changes rules adds one history entry, and renders the rules into ConfigDB at once. The nodes' files
-    change at the next sync. It raises ``SettingsError`` for invalid arguments, in which case nothing has changed,
-    ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
+    Each method that changes rules adds one history entry and immediately applies the rules to the data in ConfigDB. The
+    nodes' files change at the next sync. These methods can raise the following errors:
+
+    - ``SettingsError`` if an argument is invalid. Nothing has changed in that case.
+    - ``BusyError`` if a sync keeps the environment locked.
+    - ``ConfigDBError`` if a request to ConfigDB fails.
     """
 
     environment_id: int
@@ -93,18 +96,24 @@ class Overrides:
     ) -> ChangeResult:
         """Override several keys in one change (U25, U27).
 
-        If a node can be reached, its services are asked about their options. A value that one rejects is refused (U38).
+        Service options are validated on the nodes, if the nodes can be reached. The change is rejected if a service
+        would not accept a value (U38).
 
         Args:
-            values: JSON values by key. ``REMOVE`` removes a nested key, and ``Secret(value)`` is always masked.
-            node, role, all_nodes: The scope. Exactly one is required.
-            until, duration: Make the rules temporary. Times without an offset are in UTC.
-            data_source: Change only this data source, instead of all that Puppet reads the key from.
-            new_key: Accept keys that no node in the scope has. Service options under ``configuration`` do not need it,
-                nor do top-level keys for which the manifests have a reader (U33).
-            new_node: Accept a node or role that is not synced, or lacks the service.
-            change_type: Do not convert values to the type of those they replace.
-            dry_run: Validate and return the result, but change nothing.
+            values: A mapping of keys to JSON values, or a sequence of ``(key, value)`` pairs. Use ``REMOVE`` to remove
+                a nested key, and ``Secret(value)`` for a value that must always be masked.
+            node, role, all_nodes: The nodes that the rules apply to. Specify exactly one of these arguments.
+            reason: The reason to record with the rules and in the history.
+            until, duration: Make the rules expire at this time or after this duration. Times without an offset are in
+                UTC.
+            data_source: Change only this data source. By default, the rule changes every data source that Puppet reads
+                the key from.
+            new_key: Allow keys that do not exist on any of the selected nodes. This is not required for service options
+                under ``configuration``, or for top-level keys that a Puppet manifest reads (U33).
+            new_node: Allow a node or role that has not been synced yet, or that does not have the service whose option
+                is being set.
+            change_type: Keep the type of each new value. By default, it is converted to the type of the current value.
+            dry_run: Validate the change and return the result without changing anything.
         """
         assignments = values.items() if isinstance(values, Mapping) else values
         if not assignments:
@@ -140,7 +149,10 @@ class Overrides:
     def _change(
         self, change: Callable[[OverrideEditor], ResultT], *, dry_run: bool, check_options: bool = True
     ) -> ResultT:
-        """Call ``change(editor)``. To check its service options, it is first called as a dry run."""
+        """Open an override editor and call ``change`` with it.
+
+        If ``check_options`` is true, ``change`` is first called as a dry run to validate the service options it sets.
+        """
 
         def run(*, dry_run: bool, secret_options: Collection[KeyPath] = ()) -> ResultT:
             with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
@@ -162,9 +174,12 @@ class Overrides:
         reason: str | None = None,
         dry_run: bool = False,
     ) -> ChangeResult:
-        """Remove the permanent and the temporary rule of each key in a scope.
+        """Remove the rules for the given keys from a scope (a node, a role or all nodes).
 
-        Raises ``NoSuchRuleError`` for a key that has no rule in any of the given scopes.
+        If a key has both a permanent and a temporary rule, both are removed.
+
+        Raises:
+            NoSuchRuleError: One of the keys has no rule in any of the given scopes.
         """
         key_paths = [parse_key(key) for key in keys]
         if not key_paths:
@@ -179,17 +194,28 @@ class Overrides:
     ) -> RawResult:
         """Remove all rules and raw overrides, in one change that can be undone (U28).
 
-        ``confirmed`` is the result of a dry run. If the overrides have changed since, ``PlanChangedError`` is raised.
+        Args:
+            reason: The reason to record in the history.
+            confirmed: The result of an earlier dry run. Pass it to ensure that you remove only the overrides that you
+                reviewed.
+            dry_run: Return the result without changing anything.
+
+        Raises:
+            PlanChangedError: The overrides have changed since the ``confirmed`` dry run.
         """
         with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
             return clear_overrides(editor, reason=reason, confirmed=confirmed)
 
     def export(self, *, name: str | None = None, show_secrets: bool = False) -> ExportResult:
-        """Return all rules as the text of an overrides file (U28). Raw overrides are left out.
+        """Export all rules as the text of an overrides file (U28).
+
+        Raw overrides are not included.
 
         Args:
-            name: The file's ``name``. The default is random, so that two exports never prune each other's rules.
-            show_secrets: Write secrets in clear text, instead of references to environment variables.
+            name: The value of the file's ``name`` field, which identifies the file as the manager of its rules. The
+                default is a random name, so that applying one export with ``prune`` never removes the rules of another.
+            show_secrets: Write secrets in clear text. By default, they are replaced with references to environment
+                variables.
         """
         with open_view(replace(self.session, show_secrets=show_secrets), self.environment_id) as view:
             return export_overrides_file(view, name)
@@ -209,16 +235,20 @@ class Overrides:
         change_type: bool = False,
         dry_run: bool = False,
     ) -> ApplyResult:
-        """Set the rules that an overrides file declares, and record that the file manages them (U28).
+        """Set the rules that an overrides file declares, and mark them as managed by that file (U28).
 
         Args:
-            file: A path, or the result of ``core.overrides.file.parse_file``.
-            node, role, all_nodes: The scope for a file in the format of Fuel's ``openstack-config`` (U38).
+            file: The file's path, or the result of ``core.overrides.file.parse_file``.
+            node, role, all_nodes: The nodes that the rules apply to, if the file is in Fuel's ``openstack-config``
+                format (U38).
             prune: Remove the rules that the file manages but no longer declares.
-            force: Take over rules that have a different value instead of raising ``TakeoverError``, and replace a
-                damaged rules document instead of raising ``DamagedRulesError``.
-            reason: For the history entry. Each rule's own reason is in the file.
-            new_key, new_node, change_type, dry_run: As for ``set_many``.
+            force: Take over conflicting rules, and replace the stored rules document if it is damaged.
+            reason: The reason to record in the history. The reasons for individual rules are read from the file.
+            new_key, new_node, change_type, dry_run: See ``set_many``.
+
+        Raises:
+            TakeoverError: The file would take over an existing rule that has a different value, and ``force`` is false.
+            DamagedRulesError: The stored rules document is damaged, and ``force`` is false.
         """
         overrides_file = file if isinstance(file, OverridesFile) else read_overrides_file(Path(file))
         overrides_file.check_environment(self.environment_id)
@@ -252,13 +282,13 @@ class Overrides:
         """Return the rules, followed by the raw overrides, each with its state on every node.
 
         Args:
-            node, role: Only the overrides that apply to these nodes.
-            expiring: Only the rules that have expired, or expire within this duration or by this date.
-            show_secrets: Do not mask the values.
-            include_removed: Append a ``RemovedOverride`` for each key whose override was removed or has expired, until
-                the nodes' files have lost it and the nodes are deployed.
-            refresh: Ask Nailgun which tasks have run, instead of using the last result (U34). Without Nailgun or
-                manifests, no override counts as deployed.
+            node, role: Return only the overrides that apply to these nodes or roles.
+            expiring: Return only the rules that expire within this duration or by this date, including expired rules.
+            show_secrets: Do not mask secrets.
+            include_removed: Also return a ``RemovedOverride`` for each removed or expired override whose removal has
+                not been synced and deployed yet.
+            refresh: Query Nailgun for the tasks that have run, instead of using the last stored result (U34). Overrides
+                can be reported as deployed only if both Nailgun and the Puppet manifests are available.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         if refresh:
@@ -281,7 +311,10 @@ class Overrides:
 def _add_last_write_to_raw_overrides(
     statuses: Sequence[OverrideStatus], documents: RawDocuments
 ) -> list[OverrideStatus]:
-    """Add who last wrote the document of each raw override, which has no author or reason of its own (U27)."""
+    """Set ``last_write`` on the status of each raw override to the latest version of its document.
+
+    A raw override does not store an author or a reason, so the document version supplies them.
+    """
     client = documents.view.storage.client
     if not client.keeps_versions:
         return list(statuses)
@@ -300,7 +333,10 @@ def _add_last_write_to_raw_overrides(
 
 
 def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:
-    """Return the time that ``until`` or ``duration`` gives, or None. Raises ``SettingsError`` if it is in the past."""
+    """Compute the expiry time from ``until`` or ``duration``, or return None if both are None.
+
+    Raises ``SettingsError`` if both are given, or if the time is in the past.
+    """
     if until is not None and duration is not None:
         raise SettingsError("both an expiry time and a duration were given", hint="give only one of them")
     name, value = ("the expiry", until) if duration is None else ("the time span", duration)

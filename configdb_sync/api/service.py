@@ -1,4 +1,7 @@
-"""The API for the tenant service and the status page. It shares one client, and records the caller as author (U35)."""
+"""The internal API that the tenant service and the status page use.
+
+Requests share one ConfigDB client. Each change is recorded with the HTTP caller as its author (U35).
+"""
 
 from __future__ import annotations
 
@@ -35,12 +38,12 @@ from configdb_sync.operations.status.parameters import LookupQuery
 _LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
 _MAX_MATCHES = 100_000
-"""Limits the memory that one search takes. A match is counted once per node."""
+"""The maximum number of matches in one search, which limits memory use. A key counts once per node."""
 
 
 @dataclass
 class _StoredSecrets:
-    """The secrets that were found in all documents of an environment when these had the given ``revisions``."""
+    """A cache of the secrets in an environment's documents. It is valid as long as ``revisions`` is current."""
 
     revisions: dict[int, str] | None = None
     values: frozenset[str] = field(default=frozenset(), repr=False)
@@ -49,10 +52,10 @@ class _StoredSecrets:
 
 @dataclass(frozen=True)
 class ServiceApi:
-    """Reads and writes documents for the tenant service and the status. Thread-safe.
+    """Thread-safe access to ConfigDB documents, for the tenant service and for status reports.
 
-    Methods raise ``ConfigDBError``. That includes ``DamagedRulesError``: without the rules, it is unknown which
-    values are sensitive.
+    The methods raise ``ConfigDBError`` on failure. They raise its subclass ``DamagedRulesError`` if the rules cannot be
+    read, because the rules determine which values must be masked.
     """
 
     session: Session
@@ -60,7 +63,7 @@ class ServiceApi:
     _secrets_by_environment: dict[int, _StoredSecrets] = field(default_factory=dict, init=False, compare=False)
 
     def environment(self, environment_id: int) -> Environment:
-        """Return an environment for reading, which uses the shared client."""
+        """Return an ``Environment`` that reads through the shared ConfigDB client."""
         return Environment(environment_id, replace(self.session, shared_client=self.get_client()))
 
     def resolve(self, address: DocumentAddress) -> DocumentAddress:
@@ -76,7 +79,7 @@ class ServiceApi:
             return replace(address, levels=documents.resolve_levels(address.levels))
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
-        """Return the masker for the documents at a level, which knows the secrets that are stored there."""
+        """Return a masker that hides the secrets stored in the documents at a level."""
         storage = OverrideStorage.open(self.get_client(), environment_id)
         return storage.load_masker(self.session.masker, storage.read_rules_for_levels([levels]), [levels])
 
@@ -87,7 +90,7 @@ class ServiceApi:
         expiring: str | None,
         node: str | None = None,
     ) -> Sequence[OverrideStatus]:
-        """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
+        """Return the rules and raw overrides with their states, optionally only for the node with the ID ``node``."""
         return self.environment(environment_id).overrides.list(node=node, expiring=expiring, refresh=False)
 
     def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
@@ -100,7 +103,10 @@ class ServiceApi:
         return self.session.load_inventory(self.get_client(), environment_id)
 
     def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
-        """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
+        """Search all nodes for keys that match a pattern.
+
+        Matches that depend on the value of a secret are omitted, so that a search cannot be used to guess secrets.
+        """
         with open_stored_nodes(self.environment(environment_id).session, environment_id, Selection()) as nodes:
             result = nodes.find(pattern, max_matches=_MAX_MATCHES)
         return replace(result, matches=tuple(match for match in result.matches if not pattern.probes_secret(match)))
@@ -116,12 +122,16 @@ class ServiceApi:
         return explanation
 
     def read_revisions(self, environment_id: int) -> dict[int, str]:
-        """Return a text that changes with the data of each definition of an environment, by definition ID (T10)."""
+        """Return a revision string for each data source of an environment, keyed by resource definition ID (T10).
+
+        The revision changes when the data source's data changes.
+        """
         client = self.get_client()
         revisions = client.get_definition_revisions(environment_id)
         if revisions is not None:
             return revisions
-        # This server counts no writes. Ours are all in the history or part of a run, but other tools' go unnoticed.
+        # This server does not track revisions, so derive a revision from the history and the last sync run. That covers
+        # every write by configdb-sync, but not writes by other tools.
         try:
             storage = OverrideStorage.open(client, environment_id)
         except UnknownNameError:
@@ -133,7 +143,10 @@ class ServiceApi:
 
     @contextmanager
     def lock_environments(self, environment_ids: Collection[int]) -> Iterator[None]:
-        """Keep syncs and all other changes of the data out of these environments. Raises ``BusyError``."""
+        """Lock the given environments against syncs and all other data changes.
+
+        Raises ``BusyError`` if a lock cannot be acquired in time.
+        """
         session = self._limit_lock_wait()
         with ExitStack() as stack:
             # A fixed order prevents deadlocks.
@@ -147,9 +160,10 @@ class ServiceApi:
         return masked_document
 
     def read_masked_effective(self, address: DocumentAddress) -> Document:
-        """Return a document's effective data for a tenant, with the same placeholder for every secret (T17).
+        """Return a document's effective data as a tenant may see it, with all secrets masked (T17).
 
-        That includes copies of the secrets in the environment's other documents, and of this service's password.
+        Every secret is replaced with the same placeholder. Copies of secrets from the environment's other documents are
+        masked too, as is this service's password.
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
@@ -158,7 +172,7 @@ class ServiceApi:
         return masked_document
 
     def _find_stored_secrets(self, environment_id: int) -> frozenset[str]:
-        """Return the secrets at all levels of an environment. The nodes are read again only after a change."""
+        """Return the secrets at all levels of an environment. The result is cached until the data changes."""
         secrets = self._secrets_by_environment.setdefault(environment_id, _StoredSecrets())
         with secrets.lock:
             # The revisions are read first, so that a write during the scan causes another scan.
@@ -174,16 +188,23 @@ class ServiceApi:
     def put_overrides(
         self, address: DocumentAddress, overrides: Document, *, author: str, run: str, check: Callable[[Document], None]
     ) -> None:
-        """Replace the raw overrides of a document. Blocks that rules wrote stay, whether or not ``overrides`` has them.
+        """Replace the raw overrides of a document.
 
-        ``check`` receives what ``read_effective`` returns, and may raise to reject the write. Raises ``BusyError``
-        while a sync holds the environment, and ``SettingsError`` for a masked value or a node that is gone.
+        Blocks that were rendered from rules are preserved, even if ``overrides`` omits them.
+
+        Args:
+            check: Called before the write with the current result of ``read_effective``. It can raise an exception to
+                reject the write.
+
+        Raises:
+            BusyError: A sync holds the environment lock.
+            SettingsError: ``overrides`` contains a masked value, or the node no longer exists.
         """
         session = replace(self._limit_lock_wait(), author=author, run_id=run)
         with open_editor(session, address.env) as editor:
             documents = RawEditor(editor)
             if overrides and not editor.storage.client.get_values(address.env, address.levels, address.definition):
-                # A level without a node, such as one left by a typing error, may only be emptied.
+                # If a level belongs to no node, for example because of a typo, only allow clearing its overrides.
                 editor.inventory.resolve_levels(address.levels)
 
             def build_raw_overrides(_: Document) -> dict[str, Json]:
@@ -196,7 +217,7 @@ class ServiceApi:
                 [RawEdit(address, OVERRIDES, build_raw_overrides)], build_history_only_request("tenant API PUT", None)
             )
         for error in write_result.errors:
-            _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)
+            _LOG.warning("environment %d: cannot apply the rules; the next sync will retry: %s", address.env, error)
 
     def _limit_lock_wait(self) -> Session:
         settings = self.session.settings
@@ -205,7 +226,7 @@ class ServiceApi:
     def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
         """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
-        # This masker knows no stored secrets, because the caller may read them.
+        # The caller is allowed to read stored secrets, so they are not loaded into this masker.
         storage = OverrideStorage.open(self.get_client(), address.env)
         masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
         return effective, masker.mask_sensitive((), effective)

@@ -25,9 +25,10 @@ from configdb_sync.operations.status.history import StatusHistory
 
 
 def export_status(session: Session, environment_id: int | None, *, with_html: bool = False) -> StatusExport:
-    """Return the status of one environment, or of all for None. Raises ``SettingsError`` if it has no status.
+    """Return the status of one environment, or of all environments if ``environment_id`` is None.
 
-    ``with_html`` adds the status page as one file.
+    If ``with_html`` is true, the result includes the status page as a single HTML file. Raises ``SettingsError`` if no
+    status is recorded for the requested environment.
     """
     session.open_database().close()  # Creates or migrates the tables.
     with closing(session.open_registry()) as registry, session.open_client() as client:
@@ -62,7 +63,10 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
 
 
 def _count_keys(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> KeyProgress:
-    """Return the progress of an environment's overridden keys. Without ConfigDB, it is that of the last check."""
+    """Count an environment's pending, synced and deployed keys.
+
+    If ConfigDB is unavailable, the counts from the last check are returned, and the pending count is None.
+    """
     try:
         with session.open_client(policy=NO_RETRIES) as client:
             open_view = partial(build_view, session, client, tracker.environment_id)

@@ -1,4 +1,4 @@
-"""Manage tenants and what they own (T1-T15)."""
+"""Manage tenants and the data sources that they own (T1-T15)."""
 
 from __future__ import annotations
 
@@ -55,10 +55,10 @@ _ORIGIN = "command line"
 
 @dataclass(frozen=True)
 class Tenants:
-    """The tenants of a workspace. Get it from ``Workspace.tenants``.
+    """Manage the tenants of a workspace. This object is available as ``Workspace.tenants``.
 
-    Methods raise a subclass of ``TenantError`` if the registry rejects an operation, and ``StateError`` if its database
-    is unavailable.
+    Tenants are stored in the tenant registry, which is part of the state database. The methods raise a subclass of
+    ``TenantError`` if the registry rejects an operation, and ``StateError`` if the database is unavailable.
     """
 
     _session: Session
@@ -67,7 +67,13 @@ class Tenants:
     def show(
         self, tenant_id: str, *, environment: int | None = None, data_source: str | None = None
     ) -> TenantDetails | TenantEnvironmentDetails | TenantDataSource:
-        """Return a tenant, its share of an environment, or one of its data sources."""
+        """Return the details of a tenant.
+
+        Args:
+            tenant_id: The tenant's ID.
+            environment: Describe only the data sources that the tenant owns in this environment.
+            data_source: Describe only this data source.
+        """
         (path,) = self._build_resource_paths(tenant_id, environment, [] if data_source is None else [data_source])
         with self._open_registry() as registry:
             if path.data_source is not None:
@@ -98,7 +104,10 @@ class Tenants:
     def set(
         self, tenant_id: str, metadata: Mapping[str, str] | None = None, *, unset: Collection[str] = ()
     ) -> list[MetadataChange]:
-        """Set and remove metadata keys, keep the others, and return what changed."""
+        """Update a tenant's metadata, and return the changes.
+
+        The keys in ``metadata`` are set and the keys in ``unset`` are removed. All other keys are left unchanged.
+        """
         validate_tenant_id(tenant_id)
         metadata = metadata or {}
         if not metadata and not unset:
@@ -118,7 +127,10 @@ class Tenants:
     def delete(
         self, tenant_id: str, *, retention: timedelta = timedelta(days=DEFAULT_RETENTION_DAYS)
     ) -> TenantDeletion:
-        """Mark a tenant for deletion. Its data sources stop syncing, and it can be recovered for ``retention``."""
+        """Mark a tenant for deletion.
+
+        The tenant's data sources are no longer synced. The tenant can be recovered until the ``retention`` period ends.
+        """
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             deletion = registry.mark_deleted(
@@ -128,7 +140,7 @@ class Tenants:
         return TenantDeletion(environments, from_microseconds(deletion.purge_after))
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
-        """Recover a tenant that is marked for deletion, and return the environments that sync again."""
+        """Recover a tenant that is marked for deletion, and return the environments in which syncing resumes."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             return [
@@ -144,10 +156,21 @@ class Tenants:
         data_sources: Sequence[str] = (),
         dry_run: bool = False,
     ) -> TenantTransfer:
-        """Move data sources, an environment, or everything a tenant owns to ``destination``, in one transaction.
+        """Transfer data sources from one tenant to another in a single transaction.
 
-        Raises ``ConfigDBError`` if ConfigDB is unavailable before the move. If ConfigDB fails afterwards, the move is
-        kept and the result reports the failure.
+        By default, all of the tenant's data sources are moved. The move is first recorded in the tenant registry and
+        then applied to ConfigDB. If the second step fails, the move remains in effect and the result reports the
+        failure.
+
+        Args:
+            tenant_id: The ID of the current owner.
+            destination: The ID of the new owner.
+            environment: Move only the data sources in this environment.
+            data_sources: Move only these data sources.
+            dry_run: Return the result without changing anything.
+
+        Raises:
+            ConfigDBError: ConfigDB was unavailable before the move started.
         """
         paths = self._build_resource_paths(tenant_id, environment, data_sources)
         validate_tenant_id(destination)
@@ -170,7 +193,10 @@ class Tenants:
     def adopt(
         self, tenant_id: str, *, environment: int | None = None, data_sources: Sequence[str] = ()
     ) -> TenantTransfer:
-        """Give a tenant data sources that have no owner, by default all of them. The tenant is created if needed."""
+        """Assign an environment's unowned data sources to a tenant.
+
+        By default, all unowned data sources are assigned. The tenant is created if it does not exist.
+        """
         validate_tenant_id(tenant_id)
         if environment is None:
             environment = self._get_default_environment()
@@ -193,9 +219,13 @@ class Tenants:
             )
 
     def purge(self, *, clock_is_right: bool = False) -> TenantPurge:
-        """Permanently delete the tenants whose retention period is over, also from ConfigDB.
+        """Permanently delete the tenants whose retention period has ended, including their data in ConfigDB.
 
-        Raises ``SettingsError`` if the clock may be wrong, unless ``clock_is_right``.
+        Args:
+            clock_is_right: Skip the check of the system clock.
+
+        Raises:
+            SettingsError: The system clock may be wrong, so tenants could be purged too early.
         """
         session = self._session
         with self._open_registry() as registry, session.open_client() as client:
@@ -205,7 +235,11 @@ class Tenants:
             return TenantPurge(tenant_ids, self._apply_queued_changes(registry, client))
 
     def repair(self) -> list[OutboxResult]:
-        """Finish interrupted changes, and make ConfigDB agree with the registry. Raises ``BusyError``."""
+        """Finish interrupted tenant changes, and update ConfigDB to match the tenant registry.
+
+        Raises:
+            BusyError: Another process is applying tenant changes to ConfigDB.
+        """
         with self._open_registry() as registry, self._session.open_client() as client:
             return Outbox(registry, lambda: client, self._session.clock, self._session.configdb_database_url).repair()
 
@@ -218,9 +252,10 @@ class Tenants:
         return [TenantAuditEntry(**{**vars(entry), "time": from_microseconds(entry.time)}) for entry in entries]
 
     def get_token(self, tenant_id: str) -> str:
-        """Return a tenant's token for the public endpoint. Its users need it unless that endpoint uses Keystone.
+        """Return a tenant's token for the public endpoint of the tenant service.
 
-        The tenant must exist. A later tenant with the same ID has a different token (T16).
+        The tenant's users authenticate with this token, unless the endpoint uses Keystone. The tenant must exist. If it
+        is purged and created again with the same ID, the token changes (T16).
         """
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
@@ -228,7 +263,7 @@ class Tenants:
         return derive_token(self._session.state.read_tenants_key(), tenant)
 
     def replace_token(self, tenant_id: str) -> str:
-        """Give a tenant a new token for the public endpoint, and return it. The old one stops working at once (T16)."""
+        """Generate and return a new token for a tenant. The old token stops working immediately (T16)."""
         validate_tenant_id(tenant_id)
         key = self._session.state.read_tenants_key()
         with self._open_registry() as registry:
@@ -243,14 +278,18 @@ class Tenants:
     def _build_resource_paths(
         self, tenant_id: str, environment: int | None, data_sources: Sequence[str]
     ) -> list[ResourcePath]:
-        """Return the path of each data source or, if there are none, the path of the environment or the tenant."""
+        """Return a resource path for each of the data sources.
+
+        If ``data_sources`` is empty, return only the environment's path, or the tenant's path if ``environment`` is
+        None.
+        """
         if data_sources and environment is None:
             environment = self._get_default_environment()
         path = ResourcePath(validate_tenant_id(tenant_id), environment)
         return [replace(path, data_source=validate_data_source(name)) for name in dict.fromkeys(data_sources)] or [path]
 
     def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
-        """Carry out the changes in ConfigDB that the registry has queued."""
+        """Apply the tenant registry's queued changes to ConfigDB."""
         try:
             return Outbox(
                 registry, lambda: client, self._session.clock, self._session.configdb_database_url
@@ -258,7 +297,7 @@ class Tenants:
         except BusyError:
             return []  # Another process is working through the queue, and will apply our entries too.
 
-    # Defined last, because it hides the built-in type from the annotations below it.
+    # This method is defined last, because it would shadow the built-in `list` in any later annotations.
     def list(self, *, recoverable: bool = False) -> Sequence[TenantInfo]:
         """Return the tenants ordered by ID. With ``recoverable``, return those marked for deletion instead."""
         with self._open_registry() as registry:
@@ -268,14 +307,14 @@ class Tenants:
 
 def render_policy_sample() -> str:
     """Return a policy file with all default rules commented out."""
-    from configdb_sync.infrastructure.policy import files, rules  # Deferred: it loads oslo.policy.
+    from configdb_sync.infrastructure.policy import files, rules  # Imported lazily, because it loads oslo.policy.
 
     return files.render_sample(rules.NAMESPACE)
 
 
 def validate_policy_file(path: Path) -> dict[str, str]:
     """Return the rules of a policy file. Raises ``SettingsError`` if it is invalid, or a rule has no effect."""
-    from configdb_sync.infrastructure.policy import files, rules  # Deferred: it loads oslo.policy.
+    from configdb_sync.infrastructure.policy import files, rules  # Imported lazily, because it loads oslo.policy.
 
     checks, _stamp = files.read_policy_file(path, rules.build_default_rules(), strict=True)
     return checks

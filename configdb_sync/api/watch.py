@@ -1,4 +1,4 @@
-"""Check environments for drift and other problems, once or at an interval (U29)."""
+"""Check environments for drift and other problems, once or at an interval (U29, U37, U38, U42)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker
+from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
@@ -45,21 +45,26 @@ from configdb_sync.operations.watch.round import Watch, WatchLimits
 
 _LOG = logging.getLogger(__name__)
 _DEFAULT_PARALLEL = 2
-"""Lower than for a sync, because the watch runs in the background and each node takes memory."""
+"""The number of nodes that the watcher checks concurrently by default.
+
+It is lower than for a sync, because the watcher runs in the background and each node uses memory.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Watcher:
-    """Plans environments and stores the findings.
+    """Checks environments for drift and other problems, and stores the findings.
 
     Attributes:
-        environment_ids: The environments to check. By default, all that are in ConfigDB or had a run.
-        source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
-        apply: Sync the nodes that have pending files or the values of expired overrides. Changes that
-            were made on a node are not uploaded (U36).
+        environment_ids: The environments to check. The default is every environment that exists in ConfigDB or has a
+            recorded sync run.
+        source: Where to read the nodes' files from, as in ``Workspace.environment``. For an environment that was never
+            synced, the default is MCollective.
+        apply: Sync the nodes whose files have pending changes or still contain expired overrides. Changes that were
+            made on a node are not uploaded (U36).
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
-        create_listener: Returns the progress listener for one plan or sync.
-        on_run_id: Called with the ID of each sync before it starts, and with the session's ID after it.
+        create_listener: A function that creates the progress listener for each plan or sync.
+        on_run_id: Called with the new run ID before each sync, and with the session's original run ID afterwards.
     """
 
     session: Session = field(repr=False)
@@ -72,7 +77,12 @@ class Watcher:
     on_run_id: Callable[[str], None] = lambda _: None
 
     def check(self) -> WatchReport:
-        """Check each environment once. Raises ``BusyError`` if another watch is running, and ``StateError``."""
+        """Check each environment once, and return a report.
+
+        Raises:
+            BusyError: Another watcher is running.
+            StateError: The state database cannot be used.
+        """
         checks: list[EnvironmentCheck] = []
         with closing(self.session.open_database()) as database:
             refresh = partial(refresh_deployments, self.session)
@@ -93,7 +103,9 @@ class Watcher:
                             FindingStore(database, self.session.clock), [environment_id]
                         ).checks
                         continue
-                    with log_tracking_errors():  # The round is skipped while that batch's transaction runs.
+                    # Check for an interrupted batch first, because the regular check is skipped while the batch's Fuel
+                    # transaction is running.
+                    with log_tracking_errors():
                         check_interrupted_batch(self.session, database, environment_id)
                     check_stages(self.session, environment_id)
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
@@ -102,9 +114,13 @@ class Watcher:
         return WatchReport(checks)
 
     def repeat(self, interval: timedelta | None, get_delay: Callable[[], float] | None = None) -> Iterator[WatchReport]:
-        """Check the environments every ``interval``, forever, and yield each report. Errors are put in the report.
+        """Check the environments repeatedly, and yield a report after each check.
 
-        Without an interval, check once and raise errors. ``get_delay`` returns the seconds to wait before a check.
+        If a check fails, its error is included in the report and the loop continues.
+
+        Args:
+            interval: The time between checks. If it is None, only one check runs and errors are raised.
+            get_delay: A function that returns the number of additional seconds to wait before each check.
         """
         clock = self.session.clock
         while True:
@@ -131,13 +147,13 @@ class Watcher:
             return render_gauges(database, self.session.clock).decode()
 
     def _check_and_sync_if_needed(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
-        """Check an environment. With ``apply``, sync its pending files, and return the result of a second check."""
+        """Check an environment. If ``apply`` is set and changes are pending, sync them and check again."""
         with update_status_after_removals(self.session, watch.database, environment_id):
             watch_result = watch.check(environment_id)
         if not (self.apply and watch_result.needs_sync):
             return EnvironmentCheck(watch_result)
         try:
-            # If no finding names a node, it is the environment itself that lacks something.
+            # If no finding refers to a node, the pending change affects the environment itself, so sync all nodes.
             report = self._sync(environment_id, watch_result.pending_ids or None)
         except ConfigDBSyncError as error:
             return EnvironmentCheck(watch.check(environment_id), sync_error=error)
@@ -156,7 +172,7 @@ class Watcher:
             self.on_run_id(self.session.run_id)
 
     def _get_source(self, environment_id: int) -> str | Path:
-        """Return the configured source, else that of the environment's last sync, else MCollective."""
+        """Return the configured source, falling back to the source of the last sync and then to MCollective."""
         if self.source is not None:
             return self.source
         try:
@@ -177,15 +193,18 @@ class Watcher:
         return open_view(self.session.for_environment(environment_id), environment_id)
 
     def _check_outages(self, database: Database, environment_id: int) -> list[Finding]:
-        """Ask the nodes on which something is down, or that Fuel has left with an unchecked change (U37, U42).
+        """Recheck the health of services, and return the open findings about rollouts and missed stages.
 
-        If that fails, the findings stay.
+        Two kinds of node are queried: nodes with a stopped service, and nodes on which Fuel deployed a change that has
+        not been checked yet. If the query fails, the existing findings remain open.
         """
         session, journal = self.session.for_environment(environment_id), RolloutJournal(database, environment_id)
         store = FindingStore(database, session.clock)
         try:
             tracker, down = DeploymentTracker(database, environment_id), journal.load().stopped_services
-            unchecked = {node_id: change for node_id, change in tracker.list_untried().items() if not change.is_checked}
+            unchecked = {
+                node_id: change for node_id, change in tracker.list_unverified().items() if not change.is_checked
+            }
             if (down or unchecked) and (nailgun := session.connect_nailgun(fail_fast=True)):
                 with nailgun:
                     is_online = {node.uid: node.online for node in nailgun.list_nodes(environment_id)}
@@ -195,7 +214,7 @@ class Watcher:
                 health = HealthMonitor(services, session.clock)
                 health.recheck_outages(journal, is_online)
                 if due_ids := [node_id for node_id in unchecked if is_online.get(node_id) and node_id not in down]:
-                    checker = UntriedChecker(tracker, journal, health)
+                    checker = UnverifiedChangeChecker(tracker, journal, health)
                     checker.record_outages({node_id: unchecked[node_id] for node_id in due_ids})
             record_outages(store, journal)
         except ConfigDBSyncError as error:
@@ -204,7 +223,10 @@ class Watcher:
         return [finding for finding in store.list_open(environment_id) if finding.kind in kinds]
 
     def _check_options(self, database: Database, environment_id: int, node_ids: Collection[str]) -> None:
-        """Look for edits in the services' files. A failure is only logged, because the next round retries (U38)."""
+        """Check the services' configuration files for manual edits.
+
+        A failure is only logged, because the next watch cycle tries again.
+        """
         if not node_ids:
             return
         session = self.session.for_environment(environment_id)
@@ -215,7 +237,10 @@ class Watcher:
             _LOG.warning("cannot check the service options of environment %s: %s", environment_id, error)
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
-        """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""
+        """Update the notifications and the dashboard link in the Fuel UI.
+
+        A failure is only logged, because the next watch cycle tries again.
+        """
         try:
             session = self.session.for_environment(environment_id)
             nailgun = session.connect_nailgun(fail_fast=True)
@@ -229,11 +254,12 @@ class Watcher:
             _LOG.warning("environment %s: cannot notify the Fuel UI: %s", environment_id, error)
 
     def _list_environments(self, database: Database) -> list[int]:
-        """Return the environments to check.
+        """Return the IDs of the environments to check.
 
-        Raises ``ConfigDBError`` only if no run is recorded, so that an outage of ConfigDB becomes a finding.
+        If ConfigDB is unavailable, the environments with recorded sync runs are returned, so that their checks report
+        the outage as a finding. If there are no such environments, the ``ConfigDBError`` is raised.
         """
-        with suppress(SettingsError):  # A directory that cannot be listed becomes a finding too.
+        with suppress(SettingsError):  # The check itself reports an unreadable directory as a finding.
             if len(file_ids := read_environment_ids(self.source)) == 1:
                 return file_ids
         environment_ids = set(RunStore(database, self.session.clock).list_environments())

@@ -1,4 +1,7 @@
-"""The entry point of the Python API. Like ``environment``, it imports each operation when it is called."""
+"""The ``Workspace`` class, which is the entry point of the Python API.
+
+The methods import their implementations lazily, to keep startup fast.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +31,18 @@ __all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]
 
 
 class Workspace:
-    """A state directory and the settings that go with it.
+    """The entry point of the Python API, which combines a state directory with its settings.
 
-    The keyword arguments are named as in the settings file. Like command-line options, they take
-    precedence over ``CONFIGDB_SYNC_*`` variables and over ``settings_file`` (U3). ``author`` is recorded in the
-    history and defaults to the local user. ``clock`` defaults to the system clock.
+    Args:
+        state: The path of the state directory.
+        settings_file: The path of the settings file.
+        author: The name to record in the history. The default is the local user.
+        clock: The clock to use. The default is the system clock.
+        **settings: Other settings, with the same names as in the settings file. Like command-line options, they take
+            precedence over ``CONFIGDB_SYNC_*`` environment variables and the settings file (U3).
 
-    Raises ``SettingsError`` for an unknown setting or an invalid value.
+    Raises:
+        SettingsError: A setting is unknown or has an invalid value.
     """
 
     def __init__(
@@ -69,7 +77,7 @@ class Workspace:
 
     @property
     def history(self) -> History:
-        """The runs and changes of the environment in the ``env`` setting, else of all environments."""
+        """The history of sync runs and changes. It covers all environments, unless the ``env`` setting selects one."""
         from configdb_sync.api.history import History
 
         return History(None, self.session, lambda: self.environment().id)
@@ -88,14 +96,25 @@ class Workspace:
         """Do nothing, because each call closes the connections that it opens."""
 
     def environment(self, id: int | None = None, source: str | Path | None = None) -> Environment:  # noqa: A002
-        """Return an environment, which need not exist yet. On a Fuel master, its plugin settings apply (U3).
+        """Return an ``Environment`` object. The environment does not have to exist in ConfigDB yet.
 
-        ``id`` defaults to the ``env`` setting, else to the only environment in the files of a directory, else to the
-        only one that was not deleted in Fuel. ``source`` is ``"mcollective"``, ``"nailgun"`` or a directory of node
-        trees; a ``Path`` always means a directory. It defaults to the source of the environment's last sync.
+        On a Fuel master, the environment's plugin settings are applied (U3).
 
-        Raises ``SettingsError`` if an argument is invalid or there is no default environment, and ``ConfigDBError``
-        if the environments must be listed and ConfigDB is unavailable.
+        If you omit ``id``, the first of the following that applies is used:
+
+        1. The ``env`` setting.
+        2. The environment of the nodes in the ``source`` directory, if they all belong to the same environment.
+        3. The only known environment, not counting environments that were deleted in Fuel.
+
+        Args:
+            id: The environment's ID in Fuel.
+            source: Where to read the nodes' files from: ``"mcollective"``, ``"nailgun"``, or a directory with one
+                subdirectory per node. A ``Path`` always means a directory. The default is the source of the
+                environment's last sync.
+
+        Raises:
+            SettingsError: An argument is invalid, or there is no default environment.
+            ConfigDBError: ConfigDB is needed to find the default environment, but is unavailable.
         """
         if isinstance(source, str) and parsers.is_empty(source):
             raise SettingsError("the source is empty", hint="give mcollective, nailgun or a directory")
@@ -109,37 +128,61 @@ class Workspace:
         return Environment(environment_id, session, source)
 
     def environments(self) -> list[Environment]:
-        """Return the environments that are in ConfigDB or were synced, by ID (U35). Raises ``ConfigDBError``."""
+        """Return all environments that exist in ConfigDB or have been synced, ordered by ID (U35).
+
+        Raises:
+            ConfigDBError: A request to ConfigDB failed.
+        """
         return [self.environment(environment_id) for environment_id in self.list_environment_ids()]
 
     def status(self, environment_id: int | None = None) -> list[EnvironmentSummary]:
-        """Return the status of all synced environments, or of one (U35). Raises ``SettingsError`` if that has none."""
+        """Return the status of every synced environment, or only of ``environment_id`` if it is given (U35).
+
+        Raises:
+            SettingsError: No status is recorded for the requested environment.
+        """
         from configdb_sync.api.status import export_status
 
         session = self.session if environment_id is None else self.environment(environment_id).session
         return export_status(session, environment_id).summaries
 
     def approve(self, digest: str) -> int | None:
-        """Let the next sync that finds exactly the unsafe changes with this digest apply them, once (F5).
+        """Approve a set of unsafe changes that a sync would otherwise withhold (F5).
 
-        ``digest`` is the ``unsafe_digest`` of a plan or report. Return the number of changes, or None if no sync has
-        withheld them yet. Raises ``SettingsError`` if the digest is malformed.
+        The approval is used once, by the next sync that finds exactly the same set of changes.
+
+        Args:
+            digest: The ``unsafe_digest`` of a plan or report.
+
+        Returns:
+            The number of approved changes, or None if no sync has withheld these changes yet.
+
+        Raises:
+            SettingsError: The digest is malformed.
         """
         with closing(self.session.open_database()) as database:
             return Approvals(database, self.session.clock).approve(digest, self.session.author)
 
     def list_environment_ids(self) -> list[int]:
-        """Return the sorted IDs of the environments that are in ConfigDB or were synced. Raises ``ConfigDBError``."""
+        """Return the sorted IDs of all environments that exist in ConfigDB or have been synced.
+
+        Raises:
+            ConfigDBError: A request to ConfigDB failed.
+        """
         with self.session.open_client() as client:
             stored_ids = client.list_fuel_environment_ids()
-        # An environment's plugin settings may name another ConfigDB, so past runs count too.
+        # Include the environments of past syncs, because their plugin settings may specify a different ConfigDB.
         with closing(self.session.open_database()) as database:
             return sorted(stored_ids | RunStore(database, self.session.clock).list_synced_environments())
 
     def select_bus_identities(
         self, environment_id: int | None, *, node: Names | None, role: Names | None
     ) -> tuple[str, ...]:
-        """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
+        """Return the MCollective identities of the selected nodes.
+
+        Node IDs and the name ``master`` are returned unchanged. The environment is only needed to resolve other names
+        and roles.
+        """
         from configdb_sync.api.wiring.node_selection import select_node_ids
         from configdb_sync.api.wiring.sources import MCOLLECTIVE
         from configdb_sync.fuel.nailgun.model import MASTER_UID

@@ -1,1 +1,1 @@
-"""The entry points of the commands ``admin``, ``doctor`` and ``serve``, which have no public class."""
+"""Entry points for the ``admin``, ``doctor`` and ``serve`` commands, which are not part of the public API."""

@@ -1,4 +1,4 @@
-"""Turn the ConfigDB API on a Fuel master on and off, with its entry in Keystone's catalog (F7, U5)."""
+"""Enable or disable the ConfigDB API on a Fuel master, and update the Keystone catalog to match (F7, U5)."""
 
 from __future__ import annotations
 
@@ -23,10 +23,15 @@ from configdb_sync.operations.services.systemd import ServiceUpdate
 
 @dataclass(frozen=True)
 class ApiSetup:
-    """What was done to the service and the catalog.
+    """The result of enabling or disabling the ConfigDB API.
 
-    ``url`` is None unless the API was turned on. Clients verify it with ``certificate``. ``firewall_command`` is what
-    the operator must still run to open the port. ``unserved_ids`` are the environments that use another ConfigDB.
+    Attributes:
+        update: The changes that were made to the systemd service.
+        catalog_error: The error from updating the Keystone catalog, if any.
+        url: The API's URL, or None if the API was not enabled.
+        certificate: The TLS certificate that clients need to verify the server.
+        firewall_command: The command that the operator must run to open the port.
+        unserved_ids: The IDs of the environments that use a different ConfigDB server.
     """
 
     update: ServiceUpdate
@@ -38,9 +43,15 @@ class ApiSetup:
 
 
 def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> ApiSetup:
-    """Serve the built-in ConfigDB over TLS to Keystone's users, and register it in the catalog. Safe to repeat.
+    """Start the built-in ConfigDB server and register it in the Keystone catalog.
 
-    ``listen`` is ``HOST:PORT``. Raises ``ConfigDBSyncError``, in which case the service and the catalog are unchanged.
+    The server uses TLS and Keystone authentication. It is safe to call this function repeatedly.
+
+    Args:
+        listen: The address to listen on, as ``HOST:PORT``.
+
+    Raises:
+        ConfigDBSyncError: The API cannot be enabled. The service and the catalog are unchanged.
     """
     session = open_service_session()
     earlier_urls = list_api_urls(session.settings, session.master)
@@ -64,9 +75,10 @@ def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None 
 
 
 def disable_api(definitions: Mapping[str, ServiceDefinition]) -> ApiSetup:
-    """Undo ``enable_api``, but keep the certificate. Raises ``SettingsError``.
+    """Stop the server that ``enable_api`` started, and remove it from the Keystone catalog.
 
-    A server that the settings file enables keeps running, and stays in the catalog.
+    The TLS certificate is kept. If the settings file also enables the server, the server keeps running and remains in
+    the catalog. Raises ``SettingsError`` if the settings are invalid.
     """
     session = open_service_session()
     urls = list_api_urls(session.settings, session.master)
@@ -81,18 +93,25 @@ def disable_api(definitions: Mapping[str, ServiceDefinition]) -> ApiSetup:
 
 
 def _check_catalog(session: Session, earlier_urls: Collection[str]) -> None:
-    """Raise ``SettingsError`` if registering this server would lead the clients of another ConfigDB away from it."""
+    """Raise ``SettingsError`` if registering this server would redirect clients that use another ConfigDB."""
     url = require_api_url(session.settings, session.master)
-    hint = f"let tools use that ConfigDB, or replace it first with `configdb-sync admin keystone register --url {url}`"
+    hint = (
+        "either keep using that ConfigDB, or first replace its catalog entry with"
+        f" `configdb-sync admin keystone register --url {url}`"
+    )
     registered_urls = list_endpoint_urls(log_in(session))
     if other_urls := registered_urls - {url, *earlier_urls}:
-        raise SettingsError(f"Keystone's catalog has another ConfigDB at {redact_url(min(other_urls))}", hint=hint)
+        raise SettingsError(
+            f"Keystone's catalog already lists another ConfigDB at {redact_url(min(other_urls))}", hint=hint
+        )
     if registered_urls:
         return
     for environment_id in _list_unserved_ids(session):
         if session.for_environment(environment_id).settings.configdb == CATALOG:
             raise SettingsError(
-                f"environment {environment_id} uses Nailgun's ConfigDB only as long as the catalog has none", hint=hint
+                f"environment {environment_id} uses Nailgun's ConfigDB, and registering this server would switch it"
+                " to the built-in ConfigDB",
+                hint=hint,
             )
 
 

@@ -1,4 +1,7 @@
-"""Export an environment to files, and load it into a ConfigDB that may already have override rules (U32)."""
+"""Export an environment to a dump directory, and load a dump into ConfigDB.
+
+The target ConfigDB may already contain override rules (U32).
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,10 @@ from configdb_sync.operations.backup.dump_load import strip_rendered_blocks
 def write_dump(
     session: Session, directory: Path, environment_id: int, *, levels: Sequence[str] = (), encrypt: bool = False
 ) -> int:
-    """Write an environment's documents to a new or empty directory, and return their number.
+    """Write an environment's documents to a new or empty directory, and return the number of documents.
 
-    ``levels`` names the levels to read from a server that cannot list them. Raises ``SettingsError`` or
-    ``ConfigDBError``.
+    If the ConfigDB server cannot list an environment's levels, use ``levels`` to specify the levels to export. Raises
+    ``SettingsError`` or ``ConfigDBError``.
     """
     if encrypt and session.keyring is None:
         raise SettingsError(
@@ -37,9 +40,10 @@ def write_dump(
 def load_dump(
     session: Session, directory: Path, environment_id: int | None, *, overwrite: bool, reason: str | None
 ) -> tuple[int, LoadResult]:
-    """Write a dump into ConfigDB, and return the environment's ID (by default the dump's) with the result.
+    """Load a dump into ConfigDB, and return the environment ID and the result.
 
-    Raises the errors of ``dump.open_dump`` and ``EnvironmentImport.load``.
+    If ``environment_id`` is None, the ID stored in the dump is used. Errors from ``dump.open_dump`` and
+    ``EnvironmentImport.load`` are propagated.
     """
     dump_entries: Iterable[DumpEntry]
     manifest, dump_entries = dump.open_dump(directory, session.keyring)

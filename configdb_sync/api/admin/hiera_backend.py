@@ -24,8 +24,12 @@ from configdb_sync.fuel.nodes.hiera_backend import (
 class BackendRemoval(msgspec.Struct, frozen=True):
     """The outcome of removing the Hiera backend from one node.
 
-    ``installed`` is the result of a dry run that would remove ``paths``. A node is ``skipped`` if it belongs to
-    ``other_environment``. ``kept_config`` is a hand-written settings file, which is never removed.
+    Attributes:
+        result: ``installed`` means that a dry run found the backend. ``skipped`` means that the node belongs to a
+            different environment.
+        paths: The files that were removed or, in a dry run, would be removed.
+        kept_config: The path of a manually written settings file, which is never removed.
+        other_environment: The ID of the environment that a skipped node belongs to.
     """
 
     node: str
@@ -46,7 +50,7 @@ def remove_hiera_backend(
     role: Names | None = None,
     dry_run: bool = False,
 ) -> Iterator[BackendRemoval]:
-    """Remove the backend from the selected nodes, or from all, and yield each outcome as it arrives.
+    """Remove the Hiera backend from the selected nodes (by default all), and yield each node's outcome.
 
     ``source`` is ``"mcollective"`` or a directory of node trees. Raises ``SettingsError``, ``BusError`` or
     ``NailgunError``.

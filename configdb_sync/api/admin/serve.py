@@ -39,8 +39,11 @@ _MIN_TOKEN_LENGTH = 16
 class ServiceOptions:
     """The options that the ConfigDB server and the tenant service share.
 
-    ``refused_rate`` is the number of invalid tokens per second that one address may send, over all workers.
-    ``operator_projects`` lists Keystone project IDs, and names in the login's domain, separated by commas (T16).
+    Attributes:
+        operator_projects: The operators' Keystone projects, as a comma-separated list of IDs or names. Names refer to
+            the domain of the service's project (T16).
+        refused_rate: The number of invalid tokens per second that one client address may send. The limit applies to all
+            worker processes together.
     """
 
     auth: Literal["token", "keystone", "none"] = "token"
@@ -61,24 +64,33 @@ class ServiceOptions:
         return TransportOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
 
     def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
-        """Return the limit on an endpoint's requests to Keystone, which keeps one thread for all other work (R4)."""
+        """Create a limit on an endpoint's concurrent requests to Keystone.
+
+        The limit keeps one thread free for other work (R4).
+        """
         return Bulkhead("Keystone", session.clock, max(1, self.threads - 1))
 
     def create_keystone_access(
         self, cloud: clouds.Cloud, session: Session, endpoint: str, bulkhead: Bulkhead
     ) -> Access:
-        """Return the Keystone authentication of an endpoint, whose name must be unique within the process."""
+        """Create the Keystone authentication handler for an endpoint.
+
+        ``endpoint`` is the endpoint's name, which must be unique within the process.
+        """
         projects = [project.strip() for project in self.operator_projects.split(",")]
         return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}", bulkhead=bulkhead)
 
     def wrap_operator_access(self, access: Access, session: Session) -> Access:
-        """Add the metrics token to the operators' authentication, and limit the guesses at either token."""
+        """Wrap operator authentication so that it also accepts the metrics token and rate-limits invalid tokens."""
         if self.metrics_token_file is not None:
             access = MetricsAccess(access, read_token(self.metrics_token_file))
         return access if self.auth == "none" else self.limit_invalid_tokens(access, session)
 
     def limit_invalid_tokens(self, access: Access, session: Session) -> Access:
-        """Wrap one worker's authentication so that it enforces its share of ``refused_rate``."""
+        """Wrap an authentication handler so that it rate-limits invalid tokens.
+
+        Each worker process enforces an equal share of ``refused_rate``.
+        """
         return limit_invalid_tokens(
             access, session.clock, self.refused_rate / self.workers, keystone=self.auth == "keystone"
         )
@@ -86,7 +98,12 @@ class ServiceOptions:
 
 @dataclass(frozen=True, kw_only=True)
 class ConfigDBServerOptions(ServiceOptions):
-    """The options of the ConfigDB server. ``body_limit`` is in MiB. ``versions`` are kept of each document."""
+    """The options of the ConfigDB server.
+
+    Attributes:
+        body_limit: The maximum size of a request body, in MiB.
+        versions: The number of versions to keep for each document.
+    """
 
     listen: str = "127.0.0.1:8082"
     write_role: str = "admin"
@@ -98,17 +115,20 @@ class ConfigDBServerOptions(ServiceOptions):
 def run_configdb_server(
     session: Session, options: ConfigDBServerOptions, on_ready: Callable[[str, Path | None], None]
 ) -> None:
-    """Serve ConfigDB until SIGTERM or SIGINT.
+    """Run the ConfigDB server until it receives SIGTERM or SIGINT.
 
-    ``on_ready`` receives the server's URL and, with token authentication, the path of the token file. Raises
-    ``SettingsError`` or ``StateError`` before it starts listening.
+    When the server is ready, ``on_ready`` is called with the server's URL and the path of the token file. The path is
+    None unless token authentication is used. Raises ``SettingsError`` or ``StateError`` if the server cannot start.
     """
     token_path = (options.token_file or session.state.token_file) if options.auth == "token" else None
     app.serve(_build_server_settings(session, options), lambda url: on_ready(url, token_path))
 
 
 def check_configdb_server(session: Session, options: Mapping[str, Any]) -> dict[str, ListenAddress]:
-    """Raise what ``run_configdb_server`` would for invalid options. Return the address to listen on, by option."""
+    """Validate the server's options without starting it, and return ``{"listen": address}``.
+
+    Invalid options raise the same errors as in ``run_configdb_server``.
+    """
     settings = _build_server_settings(session, ConfigDBServerOptions(**options))
     app.check_settings(settings)
     settings.access()
@@ -153,16 +173,23 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
     )
 
 
-def read_public_login(session: Session, options: Mapping[str, Any]) -> clouds.Cloud | None:
-    """Return the Keystone login of the tenant service's public endpoint, or None if that takes tenant tokens (T17).
+def read_public_credentials(session: Session, options: Mapping[str, Any]) -> clouds.Cloud | None:
+    """Return the Keystone credentials for the tenant service's public endpoint (T17).
 
-    ``options`` are those of ``serve tenants``, by their names in the settings file. Raises ``SettingsError``.
+    Args:
+        options: The options of ``serve tenants``, keyed by their names in the settings file.
+
+    Returns:
+        The credentials, or None if the endpoint uses tenant tokens instead of Keystone.
+
+    Raises:
+        SettingsError: The credentials cannot be read.
     """
     if options.get("auth") != "keystone" or options.get("tenant_tokens"):
         return None
     if options.get("public_cloud") is None:
         return clouds.read(session.environ)
-    # The variables of the service's own login would take precedence over the entry in clouds.yaml.
+    # Drop the service's OS_* variables, because they would take precedence over the entry in clouds.yaml.
     unrelated_variables = {
         name: value
         for name, value in session.environ.items()

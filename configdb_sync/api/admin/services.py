@@ -1,4 +1,7 @@
-"""Read the systemd services from the settings file, and turn presets on and off (U3)."""
+"""Configure the systemd services from the settings file, and enable or disable presets (U3).
+
+A preset is a ready-made set of service settings for one feature, such as the status page.
+"""
 
 from __future__ import annotations
 
@@ -12,17 +15,20 @@ from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.basics.settings.loader import ENABLED_KEY, write_preset
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin import units
-from configdb_sync.fuel.plugin.fuel_settings import build_no_login_error
+from configdb_sync.fuel.plugin.fuel_settings import build_no_credentials_error
 from configdb_sync.fuel.plugin.units import ServiceError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.http.session import NO_RETRIES
-from configdb_sync.infrastructure.keystone.authentication import read_login
+from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 from configdb_sync.operations.services import systemd
 from configdb_sync.operations.services.presets import Preset, check_not_overridden
 from configdb_sync.operations.services.systemd import Service, ServiceStatus, ServiceUpdate
 
 StartupCheck = Callable[[Session, Mapping[str, Any]], Mapping[str, ListenAddress]]
-"""Raises what a service would raise when it starts with these options. Returns its addresses, by option."""
+"""A function that checks whether a service could start with the given options.
+
+It raises the same errors as the service would, and returns the service's listen addresses, keyed by option name.
+"""
 
 
 @dataclass(frozen=True)
@@ -35,20 +41,27 @@ class ServiceDefinition:
 
 
 def get_service_statuses(definitions: Mapping[str, ServiceDefinition]) -> list[ServiceStatus]:
-    """Compare each service with the settings file. Raises ``SettingsError`` or ``StateError``."""
+    """Return the status of each service, including whether it matches the settings file.
+
+    Raises ``SettingsError`` or ``StateError``.
+    """
     return [service.get_status() for service in _load_services(definitions)]
 
 
 def apply_services(definitions: Mapping[str, ServiceDefinition]) -> list[ServiceUpdate]:
-    """Make each service match the settings file, and return what was done. One failure does not stop the others.
+    """Update each service to match the settings file, and return the changes.
 
-    A service that could not work with its settings is left as it is. Raises ``SettingsError`` or ``StateError``.
+    If one service fails, the other services are still updated. A service is left unchanged if it would not work with
+    the new settings. Raises ``SettingsError`` or ``StateError``.
     """
     return [service.apply() for service in _load_services(definitions)]
 
 
 def check_services(session: Session, definitions: Mapping[str, ServiceDefinition]) -> str | None:
-    """Describe the enabled services, or return None without any. Raises ``ServiceError`` if one has a problem."""
+    """Return a one-line summary of the enabled services, or None if no service is enabled.
+
+    Raises ``ServiceError`` if a service has a problem.
+    """
     if not session.settings.services or not systemd.SYSTEMD.is_running():
         return None
     statuses = get_service_statuses(definitions)
@@ -62,10 +75,16 @@ def check_services(session: Session, definitions: Mapping[str, ServiceDefinition
 def enable_preset(
     preset: Preset, definitions: Mapping[str, ServiceDefinition], listen: str | None, check: Callable[[Session], None]
 ) -> list[ServiceUpdate]:
-    """Store a preset's options and start its services. Safe to repeat.
+    """Save a preset's options and start its services.
 
-    ``listen`` is ``HOST:PORT``. ``check`` receives a session with the new settings, and may raise to reject them.
-    Raises ``ConfigDBSyncError``, in which case neither the settings nor the services have changed.
+    It is safe to call this function repeatedly.
+
+    Args:
+        listen: The address to listen on, as ``HOST:PORT``.
+        check: Called with a session that uses the new settings. It can raise an exception to reject them.
+
+    Raises:
+        ConfigDBSyncError: The preset cannot be enabled. The settings and the services are unchanged.
     """
     session = open_service_session()
     with preset.store(session.settings, session.master, listen, session.clock.now()) as requested:
@@ -79,9 +98,14 @@ def enable_preset(
 
 
 def remove_preset(preset: Preset, definitions: Mapping[str, ServiceDefinition]) -> None:
-    """Delete a preset's options, after which ``apply_services`` stops its services. Raises ``SettingsError``."""
+    """Delete a preset's saved options.
+
+    Call ``apply_services`` afterwards to stop the preset's services. Raises ``SettingsError`` if the settings are
+    invalid.
+    """
     sections = open_service_session().settings.services
-    # A mistake in the settings file must not leave a service running without its options.
+    # Validate the settings file first. Otherwise, an error in it would leave a service running after its options have
+    # been deleted.
     for name, definition in preset.select(definitions).items():
         definition.parse_options(sections.get(name, {}))
     write_preset(preset.name, {})
@@ -97,13 +121,13 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service
         is_enabled = section.get(ENABLED_KEY, False)
         if not isinstance(is_enabled, bool):
             raise SettingsError(f"services.{name}.{ENABLED_KEY} is not a boolean", hint="use true or false")
-        own_options, drop_in = definition.parse_options(section), None
-        if interval := own_options.get("interval"):
+        section_options, drop_in = definition.parse_options(section), None
+        if interval := section_options.get("interval"):
             drop_in = units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
         options = {setting: getattr(session.settings, setting) for setting in definition.setting_names} | {
-            **own_options
+            **section_options
         }
-        check_startup = partial(_check_startup, session, definition, own_options)
+        check_startup = partial(_check_startup, session, definition, section_options)
         services.append(Service(name, is_enabled, options, drop_in, session.settings, session.state, check_startup))
     return services
 
@@ -111,13 +135,16 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service
 def _check_startup(
     session: Session, definition: ServiceDefinition, options: Mapping[str, Any]
 ) -> Mapping[str, ListenAddress]:
-    """Return a service's addresses. Raises ``ConfigDBSyncError`` unless it can use its options and its peers."""
+    """Check that a service could start, and return its listen addresses.
+
+    Raises ``ConfigDBSyncError`` if its options are invalid, or if it cannot reach a database or server that it needs.
+    """
     session.open_database().close()
     if "configdb" in definition.setting_names:
         with session.open_client(policy=NO_RETRIES) as client:
             client.list_environments()
     if options.get("auth") == "keystone":
         if session.master.read_admin_address() and not session.settings.has_credentials:
-            raise build_no_login_error()
-        read_login(session.environ).get_token()
+            raise build_no_credentials_error()
+        create_keystone_session(session.environ).get_token()
     return definition.check_startup(session, options)

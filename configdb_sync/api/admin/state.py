@@ -1,4 +1,4 @@
-"""Find the files and databases of an installation, to back them up, restore or encrypt them (U18, U30)."""
+"""Locate an installation's files and databases for backup, restore and encryption (U18, U30)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ def create_backup(session: Session, path: Path) -> BackupManifest:
 
 
 def restore_backup(session: Session, path: Path, *, replace: bool = False) -> state_copy.RestoreResult:
-    """Restore the state from a backup. Raises the errors of ``state_copy.restore_backup``."""
+    """Restore the databases, tokens and keys from a backup.
+
+    Errors from ``state_copy.restore_backup`` are propagated.
+    """
     return state_copy.restore_backup(
         path, _locate_state_files(session), replace=replace, wait=session.settings.wait, clock=session.clock
     )
@@ -30,7 +33,7 @@ def _locate_state_files(session: Session) -> state_copy.StateFiles:
 
 
 def locate_encryptable_state(session: Session) -> EncryptableState:
-    """Return what the functions of ``operations.encryption`` work on."""
+    """Return the locations of the state directory, key file and databases, for use by ``operations.encryption``."""
     settings = session.settings
     uses_configdb_database = settings.configdb == EMBEDDED or settings.configdb_database is not None
     return EncryptableState(

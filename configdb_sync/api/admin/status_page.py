@@ -1,4 +1,7 @@
-"""Turn the status page and the watch on a Fuel master on and off, and link the Fuel UI to the page (F7)."""
+"""Enable or disable the status page and the watcher on a Fuel master (F7).
+
+This module also maintains the links from the environment dashboards in the Fuel UI to the status page.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,15 @@ from configdb_sync.operations.services.systemd import ServiceUpdate
 
 @dataclass(frozen=True)
 class PageSetup:
-    """What was done to the services, and to the dashboards of ``environment_ids``.
+    """The result of enabling or disabling the status page.
 
-    ``url`` is None unless the page is being served. ``token_file`` has the token to sign in with; without one,
-    Keystone's users sign in. ``firewall_command`` is what the operator must still run to open the port.
+    Attributes:
+        updates: The changes that were made to the systemd services.
+        environment_ids: The environments whose dashboard link in the Fuel UI was updated.
+        link_error: The error from updating the links, if any.
+        url: The page's URL, or None if the page is not being served.
+        token_file: The file that contains the sign-in token, or None if users sign in with Keystone.
+        firewall_command: The command that the operator must run to open the port.
     """
 
     updates: Sequence[ServiceUpdate] = ()
@@ -33,9 +41,10 @@ class PageSetup:
 
 
 def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> PageSetup:
-    """Start the page and the watch, and link each synced environment's dashboard to the page. Safe to repeat.
+    """Start the status page and the watcher, and add a link to each synced environment's Fuel dashboard.
 
-    ``listen`` is ``HOST:PORT``. Raises ``SettingsError`` or ``StateError``, in which case nothing has changed.
+    ``listen`` is the address to listen on, as ``HOST:PORT``. It is safe to call this function repeatedly. If it raises
+    ``SettingsError`` or ``StateError``, nothing has changed.
     """
     updates = enable_preset(STATUS_PAGE, definitions, listen, _check_page_url)
     if any(update.error for update in updates if update.name == "tenants"):
@@ -44,7 +53,10 @@ def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str
 
 
 def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
-    """Update the links if ``apply_services`` has started, moved or stopped the page. Raises ``SettingsError``."""
+    """Update the Fuel dashboard links if the status page was started, stopped or moved to another address.
+
+    ``updates`` is the result of ``apply_services``. Raises ``SettingsError`` if the settings are invalid.
+    """
     session = open_service_session()
     is_changed = any(update.name == "tenants" and update.steps and not update.error for update in updates)
     can_link = session.master.read_admin_address() and session.settings.nailgun
@@ -52,7 +64,10 @@ def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
 
 
 def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSetup:
-    """Undo ``enable_status_page``. What the settings file enables keeps running. Raises ``SettingsError``."""
+    """Stop the services that ``enable_status_page`` started, and remove the Fuel dashboard links.
+
+    Services that are enabled in the settings file keep running. Raises ``SettingsError`` if the settings are invalid.
+    """
     session = open_service_session()
     remove_preset(STATUS_PAGE, definitions)
     setup = _update_links(session, None)
@@ -63,12 +78,16 @@ def _check_page_url(session: Session) -> None:
     if get_page_url(session.settings) is None:
         raise SettingsError(
             "the page would have no fixed HTTPS address that other machines can reach",
-            hint="avoid loopback and port 0; if the settings file has services.tenants, remove it or set page_url",
+            hint="do not use a loopback address or port 0. If the settings file has a services.tenants section,"
+            " either remove that section or set page_url",
         )
 
 
 def _publish_page(session: Session) -> PageSetup:
-    """Link the dashboards to the page, and return how to reach it. If browsers cannot, remove the links."""
+    """Link the Fuel dashboards to the status page, and return the page's URL and sign-in details.
+
+    If the page has no address that browsers can reach, the links are removed instead.
+    """
     options, url = session.settings.services.get("tenants", {}), get_page_url(session.settings)
     setup = _update_links(session, url)
     if url is None:
@@ -83,19 +102,22 @@ def _publish_page(session: Session) -> PageSetup:
 
 
 def _update_links(session: Session, url: str | None) -> PageSetup:
-    """Point the links of all synced environments at ``url``, or remove them. The first error ends this."""
+    """Set the dashboard link of every synced environment to ``url``, or remove the links if ``url`` is None.
+
+    Processing stops at the first error, which is included in the result.
+    """
     updated_ids = []
     try:
         for environment_id in Workspace.from_session(session).list_environment_ids():
             if _update_link(session.for_environment(environment_id), environment_id, url):
-                updated_ids.append(environment_id)  # noqa: PERF401  # an error must keep the earlier ones
+                updated_ids.append(environment_id)  # noqa: PERF401  # The partial list is needed after an error.
     except ConfigDBSyncError as error:
         return PageSetup(environment_ids=updated_ids, link_error=error)
     return PageSetup(environment_ids=updated_ids)
 
 
 def _update_link(session: Session, environment_id: int, url: str | None) -> bool:
-    """Update one link. Return False if Fuel has deleted the environment."""
+    """Update one environment's dashboard link. Return False if the environment was deleted in Fuel."""
     client = session.connect_nailgun(fail_fast=True)
     if client is None:
         raise build_no_nailgun_error(session.settings)

@@ -1,1 +1,4 @@
-"""Builds clients, runs and editors from the settings, for the facade and for ``admin``. None of this is public."""
+"""Internal helpers that build clients, sync runs and override editors from the settings.
+
+The public API and the ``admin`` package use these helpers.
+"""

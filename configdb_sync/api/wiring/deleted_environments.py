@@ -19,9 +19,10 @@ from configdb_sync.operations.findings.store import FindingStore
 
 
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
-    """Ask Nailgun whether an environment was deleted, and store that. Raises ``StateError``.
+    """Query Nailgun to find out whether an environment was deleted, and store the result.
 
-    Without a clear reply, the last one stands (R8).
+    If Nailgun gives no definite response, the previously stored result is returned (R8). Raises ``StateError`` if the
+    state database cannot be used.
     """
     with closing(session.open_database()) as database:
         store = FindingStore(database, session.clock)
@@ -38,7 +39,10 @@ def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
 
 
 def check_removed_nodes(session: Session, environment_id: int) -> None:
-    """Ask Nailgun which nodes an environment has, and store which are gone. Without a reply, nothing changes (R8)."""
+    """Fetch an environment's node list from Nailgun, and record which known nodes have been removed.
+
+    If Nailgun does not respond, nothing changes (R8).
+    """
     with suppress(ConfigDBSyncError):
         if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
             with nailgun, closing(session.open_database()) as database:
@@ -50,15 +54,15 @@ def check_removed_nodes(session: Session, environment_id: int) -> None:
 
 @contextmanager
 def update_status_after_removals(session: Session, database: Database, environment_id: int) -> Iterator[None]:
-    """If the block changes which nodes are removed, store the status of the data sources again.
+    """Recompute the status of the data sources if the ``with`` block changes the set of removed nodes.
 
-    The tenant registry would otherwise keep the failure of a removed node until the next sync has ended.
+    Otherwise, the tenant registry would keep reporting a removed node's failure until the next sync finishes.
     """
     store = RemovedNodeStore(database, environment_id)
     removed_ids = store.load()
     yield
     if store.load() != removed_ids and RunStore(database, session.clock).find_running(environment_id) is None:
-        # Commands that only read should not wait for the code of the tenants.
+        # Imported lazily, so that read-only commands do not have to load the tenant code.
         from configdb_sync.tenants.task import TaskOwners
 
         with closing(session.open_registry()) as registry:

@@ -23,7 +23,7 @@ def connect_embedded(
 
 
 def _create_transport(database_url: str, workers: int) -> Transport:
-    # Deferred: commands that use a remote ConfigDB do not need the server.
+    # Imported lazily, because commands that use a remote ConfigDB do not need the server.
     from configdb_sync.configdb.server.app import create_app
 
     application = create_app(database_url, connections=workers, in_process=True)

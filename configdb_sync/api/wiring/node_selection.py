@@ -1,4 +1,7 @@
-"""Resolve node names and roles for operations that contact the nodes, which need not have been synced (U25)."""
+"""Resolve node names and roles to node IDs, for operations that contact the nodes (U25).
+
+This also works for nodes that have never been synced.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +21,13 @@ from configdb_sync.errors import UnknownNameError
 def select_node_ids(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool = False
 ) -> tuple[str, ...]:
-    """Return the IDs of the selected nodes, or () if all are selected. IDs are passed through unchecked.
+    """Return the IDs of the selected nodes, or an empty tuple if all nodes are selected.
 
-    Nailgun is asked first, if it is configured. Otherwise the nodes' files are read, because roles and names may have
-    changed since the last sync. ``prefer_stored`` accepts those of the last sync, to avoid reading every node.
+    IDs in the selection are returned without validation. Names and roles are resolved through Nailgun if it is
+    configured. Otherwise, they are read from the nodes' files, because they may have changed since the last sync. To
+    avoid reading every node, set ``prefer_stored`` to use the names and roles from the last sync.
 
-    Raises ``UnknownNodeError``, ``AmbiguousNodeError``, and what ``open_source`` raises.
+    Raises ``UnknownNodeError``, ``AmbiguousNodeError``, or any error from ``open_source``.
     """
     node_ids = list(filter(is_node_id, selection.names))
     non_id_names = tuple(name for name in selection.names if not is_node_id(name))
@@ -36,14 +40,18 @@ def select_node_ids(
 def _resolve_names_and_roles(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
 ) -> Sequence[str]:
-    """Return the IDs of the selected nodes, trying Nailgun, the last sync (with ``prefer_stored``), then the files."""
+    """Resolve node names and roles to node IDs.
+
+    Nailgun is tried first, then the data from the last sync (only with ``prefer_stored``), and finally the nodes'
+    files.
+    """
     nailgun_nodes = list_nailgun_nodes(session, environment_id) or []
     provider = get_provider(source)
     if provider.omits_departing_nodes:
         with open_source(session, source, RunOptions(environment_id)) as node_source:
             available_ids = set(node_source.nodes.list_ids())
         nailgun_nodes = [node for node in nailgun_nodes if node.id in available_ids]
-    # This fails for level values and for roles such as primary-controller, which Nailgun does not know.
+    # Nailgun's node list cannot resolve ConfigDB level values, or roles such as primary-controller.
     with suppress(UnknownNodeError):
         return [node.id for node in select_nodes(nailgun_nodes, *selection)]
     stored_nodes: Sequence[Node] = ()
@@ -52,8 +60,8 @@ def _resolve_names_and_roles(
     if prefer_stored:
         with suppress(UnknownNodeError):
             return [node.id for node in select_nodes(stored_nodes, *selection)]
-    # Without a list of members, a node that does not reply would just be left out. Expect all stored nodes, so
-    # that selecting such a node fails the run.
+    # Without a list of the environment's nodes, an unresponsive node would be skipped silently. Expect a reply from
+    # every stored node, so that selecting an unresponsive node fails the run.
     lacks_node_list = provider.is_remote and not nailgun_nodes and session.list_member_ids(environment_id) is None
     expected_ids = [node.id for node in stored_nodes] if lacks_node_list else []
     with open_source(session, source, RunOptions(environment_id)) as node_source:

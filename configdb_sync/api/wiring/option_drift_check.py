@@ -1,4 +1,4 @@
-"""Check the deployed service options for edits, and store what follows from them (U38)."""
+"""Detect deployed service options that have changed on the nodes, and record findings for them (U38)."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ from configdb_sync.operations.findings.store import FindingStore
 def check_option_edits(
     session: Session, tracker: DeploymentTracker, services: NodeServices | None, node_ids: Collection[str] | None
 ) -> None:
-    """Mark the edited options on these nodes, or on all for None, as undeployed, and open a finding for each.
+    """Find manually edited service options, mark them as not deployed, and open a finding for each.
 
-    Nothing is checked without ``services`` or Nailgun. Raises ``ConfigDBSyncError``.
+    If ``node_ids`` is None, all nodes are checked. The check is skipped if ``services`` is None or Nailgun is not
+    configured. Raises ``ConfigDBSyncError`` on failure.
     """
     if services is None:
         return
@@ -42,10 +43,13 @@ def check_option_edits(
 
 
 def check_reset_options(session: Session, tracker: DeploymentTracker, source: str | Path) -> None:
-    """After Fuel's last task, mark the options that a daemon may have lost as undeployed, and open findings (U38).
+    """Find service options that a Fuel deployment may have reset in a running daemon.
 
-    This cannot be left to the watch, because the next change of a file destroys the evidence. Nothing is contacted
-    unless an option is deployed. A batch of ``deploy`` does its own check. Raises ``ConfigDBSyncError``.
+    Each such option is marked as not deployed, and a finding is opened for it. The check must run right after Fuel's
+    last task instead of in the watcher, because the next change to the configuration file destroys the evidence.
+
+    The check is skipped if no option is deployed. It is also skipped during a rollout batch, which performs the same
+    check itself. Raises ``ConfigDBSyncError`` on failure.
     """
     journal = RolloutJournal(tracker.database, tracker.environment_id)
     if not list_deployed_options(tracker.list_keys(), None) or journal.load().open_batch:

@@ -1,4 +1,7 @@
-"""Ask the nodes about service options, for ``override``, ``lookup`` and ``deploy`` (U38). No sync uses this."""
+"""Inspect service options on the nodes, for the ``override``, ``lookup`` and ``deploy`` commands (U38).
+
+Syncs do not use this module.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,10 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.overrides.validated_changes import ResultT, check_and_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.option_facts import (
-    OptionQuestions,
-    OptionSurveyor,
-    Survey,
-    build_failed_survey,
+    OptionInspection,
+    OptionInspector,
+    OptionQueries,
+    build_failed_inspection,
 )
 
 if TYPE_CHECKING:
@@ -29,25 +32,28 @@ _REPLY_SECONDS = 5
 
 @dataclass(frozen=True)
 class OptionChecker:
-    """Reaches an environment's services through ``source``, by default that of the last sync.
+    """Inspects and validates service options on an environment's nodes.
 
-    Unless ``is_patient``, a bus or a node that does not respond costs only a few seconds.
+    Attributes:
+        source: How to reach the nodes. The default is the source of the last sync.
+        use_full_timeouts: Use the configured MCollective timeouts and retries. By default, the checker waits only a few
+            seconds for an unresponsive message bus or node.
     """
 
     session: Session
     environment_id: int
     source: str | Path | None = None
-    is_patient: bool = False
+    use_full_timeouts: bool = False
 
     @property
     def cache_file(self) -> Path:
-        """The file for ``core.overrides.option_warning_cache``."""
+        """The path of the file in which warnings about service options are cached."""
         return self.session.state.get_option_cache_file(self.environment_id)
 
     @cached_property
     def services(self) -> NodeServices | None:
-        """The client for the nodes, or None if they are not read over MCollective."""
-        # Deferred: it loads the clients for all sources of nodes.
+        """The client for the nodes' services, or None if the nodes are not accessed over MCollective."""
+        # Imported lazily, because the module loads the clients for every kind of node source.
         from configdb_sync.api.wiring.sources import find_last_source, get_provider
 
         try:
@@ -58,9 +64,9 @@ class OptionChecker:
 
     @property
     def bus_session(self) -> Session:
-        """The session with the time limits that apply to the bus."""
+        """A copy of the session with the MCollective timeouts that this checker uses."""
         settings = self.session.settings
-        if not self.is_patient:
+        if not self.use_full_timeouts:
             settings = replace(
                 settings,
                 mco_attempts=1,
@@ -70,25 +76,27 @@ class OptionChecker:
         return replace(self.session, settings=settings)
 
     @cached_property
-    def surveyor(self) -> OptionSurveyor | None:
-        """What asks those nodes about options."""
-        return OptionSurveyor(self.services) if self.services else None
+    def inspector(self) -> OptionInspector | None:
+        """The object that queries the nodes for option values, or None if MCollective is not used."""
+        return OptionInspector(self.services) if self.services else None
 
-    def survey(self, questions: OptionQuestions) -> Survey:
-        """Return what the nodes have for some options, or why that is unknown. Raises ``ConfigDBError``."""
-        if not questions or self.surveyor is None:
-            return build_failed_survey(questions, "the nodes are not read over MCollective")
+    def inspect_options(self, queries: OptionQueries) -> OptionInspection:
+        """Inspect service options on the nodes, and return the results by node.
+
+        If a node cannot be inspected, its result contains the reason. Raises ``ConfigDBError`` if the node list cannot
+        be loaded.
+        """
+        if not queries or self.inspector is None:
+            return build_failed_inspection(queries, "the nodes are not read over MCollective")
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
         online_ids = self._list_online_ids()
         if online_ids is None:
-            online_ids = set(questions).difference(inventory.missing_ids)
+            online_ids = set(queries).difference(inventory.missing_ids)
         roles = {node.id: node.roles for node in inventory.nodes if node.id in online_ids}
-        online_questions = {
-            node_id: node_questions for node_id, node_questions in questions.items() if node_id in roles
-        }
-        survey = self.surveyor.survey(online_questions, roles)
-        return build_failed_survey(questions, "the node is offline, or has left the environment") | survey
+        online_queries = {node_id: node_queries for node_id, node_queries in queries.items() if node_id in roles}
+        results = self.inspector.inspect_options(online_queries, roles)
+        return build_failed_inspection(queries, "the node is offline, or has left the environment") | results
 
     def _list_online_ids(self) -> set[str] | None:
         with suppress(ConfigDBSyncError):
@@ -98,7 +106,10 @@ class OptionChecker:
         return None
 
     def check_and_change(self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
-        """See ``validated_changes.check_and_change``."""
+        """Validate the service options that a change sets, and then apply the change.
+
+        See ``validated_changes.check_and_change`` for details.
+        """
         return check_and_change(
-            change, self.survey, self.cache_file, can_ask=self.services is not None, dry_run=dry_run
+            change, self.inspect_options, self.cache_file, can_inspect=self.services is not None, dry_run=dry_run
         )

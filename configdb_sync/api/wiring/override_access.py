@@ -1,4 +1,7 @@
-"""Open an environment's overrides for reading or editing, with a session's ConfigDB, lock and tenant registry."""
+"""Open an environment's overrides for reading or editing.
+
+These functions supply the ConfigDB client, the environment lock and the tenant ownership checks from a session.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ _ViewT = TypeVar("_ViewT", bound=OverrideView)
 
 @contextmanager
 def open_view(session: Session, environment_id: int) -> Iterator[OverrideView]:
-    """Yield an environment's overrides for reading. Raises ``UnknownNameError`` if it does not exist."""
+    """Yield a read-only view of an environment's overrides.
+
+    Raises ``UnknownNameError`` if the environment does not exist.
+    """
     with session.open_client() as client:
         yield build_view(session, client, environment_id)
 
@@ -38,20 +44,25 @@ def open_view(session: Session, environment_id: int) -> Iterator[OverrideView]:
 def open_editor(
     session: Session, environment_id: int, *, dry_run: bool = False, with_readers: bool = False
 ) -> Iterator[OverrideEditor]:
-    """Lock an environment like a sync does, and yield the editor of its overrides.
+    """Acquire the environment lock that syncs use, and yield an editor for the environment's overrides.
 
-    With ``dry_run``, nothing is locked and the editor cannot write. ``with_readers`` makes changes check and report
-    the tasks that read their keys, on the nodes that Nailgun has now. Raises ``BusyError`` if the wait for the lock
-    takes too long, and ``UnknownNameError`` if the environment does not exist.
+    Args:
+        dry_run: Do not acquire the lock, and do not allow the editor to write.
+        with_readers: Make the editor check and report which Fuel tasks read each changed key. This also queries Nailgun
+            for removed nodes, so that they are not reported.
+
+    Raises:
+        BusyError: The lock could not be acquired in time.
+        UnknownNameError: The environment does not exist.
     """
-    # A scan takes seconds, so it comes before the lock.
+    # Scanning the Puppet manifests takes seconds, so do it before acquiring the lock.
     reader_map = load_reader_map(session, environment_id) if with_readers else None
     if with_readers:
         check_removed_nodes(session, environment_id)
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
         check_writable = None if dry_run else stack.enter_context(lock_for_writing(session, environment_id))
-        # The data sources and nodes are listed under the lock, because its previous holder may have added some.
+        # List the data sources and nodes under the lock, because the previous lock holder may have added to them.
         storage = OverrideStorage.open(client, environment_id)
         create_editor = partial(
             OverrideEditor,
@@ -64,7 +75,10 @@ def open_editor(
 
 
 def build_view(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideView:
-    """Return an environment's overrides. Raises ``UnknownNameError`` if the environment does not exist."""
+    """Return a read-only view of an environment's overrides, using an open client.
+
+    Raises ``UnknownNameError`` if the environment does not exist.
+    """
     return _build(OverrideView, session, OverrideStorage.open(client, environment_id))
 
 
@@ -98,8 +112,11 @@ def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> se
 
 @contextmanager
 def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
-    """Lock an environment, and yield a function that raises if a data source must not be written."""
-    # Commands that only read should not wait for the code of the tenants.
+    """Lock an environment, and yield a function that checks whether a data source may be written.
+
+    The function raises an error if, for example, the lock was lost or the data source's tenant is marked for deletion.
+    """
+    # Imported lazily, so that read-only commands do not have to load the tenant code.
     from configdb_sync.tenants.task import TaskOwners
 
     settings = session.settings

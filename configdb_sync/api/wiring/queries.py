@@ -1,4 +1,4 @@
-"""Give ``core.queries`` the nodes to look at, from ConfigDB or from a directory (U24, U26)."""
+"""Load the node data for lookups, searches and comparisons, from ConfigDB or a directory (U24, U26, U38)."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ from configdb_sync.operations.findings.store import FindingStore
 
 @contextmanager
 def open_stored_nodes(session: Session, environment_id: int, selection: Selection) -> Iterator[StoredNodes]:
-    """Yield the selected nodes in ConfigDB. Raises ``UnknownNameError``, ``SettingsError`` and ``ConfigDBError``."""
+    """Yield an object for querying the selected nodes' data in ConfigDB.
+
+    Raises ``UnknownNameError``, ``SettingsError`` or ``ConfigDBError``.
+    """
     with session.open_client() as client:
         inventory = session.load_inventory(client, environment_id)
         try:
@@ -61,13 +64,13 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
 
 def _describe_missing_nodes(session: Session, environment_id: int, node_ids: Sequence[str]) -> str:
     """Return a note about nodes that may have been removed from Fuel. ConfigDB keeps the data of such nodes."""
-    # Deferred: it loads the clients for all sources of nodes.
+    # Imported lazily, because the module loads the clients for every kind of node source.
     from configdb_sync.api.wiring.sources import can_forget_nodes
 
     note = f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
     if can_forget_nodes(session, environment_id):
         return f"{note} To drop removed nodes, see `configdb-sync node forget --env {environment_id}`."
-    return f"{note} Check that they are running. Removed nodes can be dropped only if Nailgun is configured."
+    return f"{note} Check that those nodes are running. Removed nodes can be dropped only if Nailgun is configured."
 
 
 def look_up_key(
@@ -84,7 +87,7 @@ def look_up_key(
     ask_nodes: bool,
     source: str | Path | None,
 ) -> LookupResult:
-    """Look a key up on the selected nodes, which must agree. See ``Environment.lookup``."""
+    """Look up a key on the selected nodes, which must all have the same value. See ``Environment.lookup``."""
     if selection.selects_all_nodes:
         raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
     strategy = None if merge is None else parse_merge_strategy(merge)
@@ -110,9 +113,12 @@ def look_up_key(
             reader_map=_load_reader_map(session, environment_id) if explain else None,
             explain=explain,
         )
-    # A merge behavior makes it a question about Hiera, where another file may hide an overridden option.
+    # With an explicit merge behavior, the caller wants Hiera's result, in which another file may hide an overridden
+    # option. Do not query the nodes in that case.
     if ask_nodes and merge is None and get_option_title(key):
-        return _ask_nodes(session, environment_id, lookup, key, source=files or source, masker=masker)
+        return _add_option_values_from_nodes(
+            session, environment_id, lookup, key, source=files or source, masker=masker
+        )
     return lookup
 
 
@@ -120,7 +126,7 @@ def _read_directory(
     session: Session, environment_id: int, selection: Selection, directory: Path
 ) -> Iterator[NodeSnapshot]:
     """Yield the files of each selected node in a directory of node trees."""
-    # Deferred: other queries read only ConfigDB.
+    # Imported lazily, because other queries read only ConfigDB.
     from configdb_sync.core.inventory.discovery import select_in_source
     from configdb_sync.fuel.nodes.directory import DirectoryNodes
 
@@ -132,13 +138,13 @@ def _read_directory(
 
 
 def _load_reader_map(session: Session, environment_id: int) -> ReaderMap | None:
-    # Deferred: only an explanation needs the manifests and Nailgun's tasks.
+    # Imported lazily, because only an explanation needs the manifests and Nailgun's tasks.
     from configdb_sync.api.wiring.readers import load_reader_map
 
     return load_reader_map(session, environment_id)
 
 
-def _ask_nodes(
+def _add_option_values_from_nodes(
     session: Session,
     environment_id: int,
     lookup: LookupResult,
@@ -147,16 +153,19 @@ def _ask_nodes(
     source: str | Path | None,
     masker: Masker,
 ) -> LookupResult:
-    """Add what the nodes have for a service option, if its file is known (U38)."""
-    # Deferred: other queries read only ConfigDB.
+    """Query the nodes for a service option's current value, and add it to a lookup result.
+
+    The result is returned unchanged if the option's configuration file is unknown.
+    """
+    # Imported lazily, because other queries read only ConfigDB.
     from configdb_sync.api.wiring.option_inspection import OptionChecker
-    from configdb_sync.core.overrides.option_validation import list_questions
+    from configdb_sync.core.overrides.option_validation import list_option_queries
     from configdb_sync.core.queries.option_lookup import add_option_facts
 
-    questions = list_questions(key, None)
-    if not questions:
+    queries = list_option_queries(key, None)
+    if not queries:
         return lookup
     checker = OptionChecker(session, environment_id, source)
-    survey = checker.survey(dict.fromkeys(lookup.node_ids, questions))
-    facts_by_node = {node_id: node_facts[questions[0]] for node_id, node_facts in survey.items()}
+    results = checker.inspect_options(dict.fromkeys(lookup.node_ids, queries))
+    facts_by_node = {node_id: node_facts[queries[0]] for node_id, node_facts in results.items()}
     return add_option_facts(lookup, key, facts_by_node, masker)

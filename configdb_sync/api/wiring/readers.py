@@ -1,4 +1,7 @@
-"""Give ``core.readers`` the settings, the cache and Nailgun's tasks (U33)."""
+"""Load the reader map, which lists the Fuel tasks that may read each Hiera key (U33).
+
+This module supplies ``core.readers`` with the settings, the cache file and Nailgun's task list.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +18,16 @@ _LOG = logging.getLogger(__name__)
 
 
 def load_reader_map(session: Session, environment_id: int | None) -> ReaderMap | None:
-    """Return the readers of an environment's keys, or None if there are no manifests (U33).
+    """Return a map of the tasks that may read each key, or None if no Puppet manifests are available.
 
-    The ``manifests`` setting names a modules directory with task files. Without it, a Fuel master scans the
-    environment's release and enabled plugins, for the tasks that Nailgun lists or else last listed. The scan is
-    cached. What could not be scanned is named in the result.
+    If the ``manifests`` setting specifies a Puppet modules directory, that directory is scanned. Otherwise, on a Fuel
+    master, the manifests of the environment's release and enabled plugins are scanned. The task list then comes from
+    Nailgun, or from the cache if Nailgun is unavailable.
 
-    Raises ``SettingsError`` only if ``manifests`` is set but has no tasks.
+    The scan is cached, and the result lists anything that could not be scanned.
+
+    Raises:
+        SettingsError: ``manifests`` is set, but the directory contains no tasks.
     """
     settings = session.settings
     if settings.manifests is not None:
@@ -36,7 +42,7 @@ def _find_cache_file(session: Session, environment_id: int | None) -> Path | Non
     try:
         return session.state.get_reader_cache_file(environment_id)
     except StateError as error:
-        _LOG.info("cannot cache the readers: %s", error)
+        _LOG.info("cannot cache the scan of the Puppet manifests: %s", error)
         return None
 
 

@@ -31,7 +31,7 @@ from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import BatchSize, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.edited_files import HandEditFinder
+from configdb_sync.core.deploy.prepare.edited_files import ManualEditFinder
 from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
@@ -56,7 +56,7 @@ from configdb_sync.operations.findings.lifecycle import record_deployments, reco
 from configdb_sync.operations.findings.store import FindingStore
 
 SyncNodes = Callable[[Collection[str]], Report]
-"""Syncs the nodes with these IDs."""
+"""A function that syncs the nodes with the given IDs and returns the report."""
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,7 @@ class RolloutRequest:
 
 @dataclass(frozen=True)
 class Safeguards:
-    """The arguments of ``Environment.deploy`` that add or waive a check."""
+    """The arguments of ``Environment.deploy`` that add or disable safety checks."""
 
     allowed_stops: Collection[str]
     allow_degraded: bool
@@ -80,25 +80,33 @@ class Safeguards:
     health_seconds: float
 
     def __post_init__(self) -> None:
-        # An unset variable in a script must not become a check that always passes.
+        # An empty command always succeeds. Reject it, because it may come from an unset variable in a script.
         if self.check_command is not None and not self.check_command.strip():
-            raise SettingsError("`check` is empty", hint="give a shell command that exits with 0 if the cloud is well")
+            raise SettingsError(
+                "`check` is empty", hint="give a shell command that exits with 0 if the cloud is healthy"
+            )
 
 
 def parse_options(*, batch: int | str, noop: bool, together: Names | None, redeploy: bool, retry: bool) -> PlanOptions:
     """Validate the arguments of ``Environment.plan_rollout``. Raises ``SettingsError``."""
     if retry and noop:
-        raise SettingsError("a `noop` run checks no service, so it cannot be a `retry`", hint="give only one of them")
+        raise SettingsError(
+            "`retry` cannot be combined with `noop`, which does not check the services", hint="give only one of them"
+        )
     clusters = parse_clusters(parse_names(together, "together"))
     return PlanOptions(BatchSize.parse(batch), noop, clusters, redeploy, retry)
 
 
 def parse_health_timeout(timeout: str | timedelta | None) -> float:
-    """Return the limit of the wait after a batch, in seconds. Raises ``SettingsError``."""
+    """Parse the maximum time to wait for healthy services after a batch, and return it in seconds.
+
+    Raises ``SettingsError`` if the value is invalid or less than the default.
+    """
     if timeout is None:
         return MAX_WAIT_SECONDS
     span = timeout if isinstance(timeout, timedelta) else parse_duration(str(timeout), "`health_timeout`")
-    # A lower limit would block good values, and a good batch does not wait for it anyway.
+    # A shorter timeout would block valid changes. It would not save time either, because the wait ends as soon as the
+    # services are healthy.
     if span.total_seconds() < MAX_WAIT_SECONDS:
         raise SettingsError(
             f"`health_timeout` is {timeout}, which is less than the default of {MAX_WAIT_SECONDS:.0f} seconds",
@@ -108,7 +116,7 @@ def parse_health_timeout(timeout: str | timedelta | None) -> float:
 
 
 def plan_rollout(session: Session, request: RolloutRequest, source: str | Path | None) -> RolloutPlan:
-    """See ``Environment.plan_rollout``."""
+    """Plan a rollout without changing anything. See ``Environment.plan_rollout`` for details."""
     checker = OptionChecker(session, request.environment_id, source)
     with _open_target(session, request, checker, dry_run=True) as target:
         return target.preview()
@@ -125,14 +133,14 @@ def deploy(
     listener: RolloutListener,
     interruption: Interruption,
 ) -> RolloutReport:
-    """See ``Environment.deploy``."""
+    """Run a rollout and return its report. See ``Environment.deploy`` for details."""
     if session.settings.nailgun is None:
         error = build_no_nailgun_error(session.settings)
         raise replace(error, message=f"cannot run tasks: {error.message}", hint=f"{error.hint}; `dry_run` still works")
     provider = get_provider(source)
     if not provider.supports_writes:
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
-    checker = OptionChecker(session, request.environment_id, source, is_patient=True)
+    checker = OptionChecker(session, request.environment_id, source, use_full_timeouts=True)
     with (
         _open_target(session, request, checker, dry_run=False) as target,
         _record_findings_at_exit(session, target.finder.tracker.database, request.environment_id),
@@ -142,7 +150,7 @@ def deploy(
         open_batch = target.transactions.journal.load().open_batch
         if request.options.is_noop and open_batch and not open_batch.is_noop:
             raise SettingsError(
-                "an interrupted rollout must be finished first, and that may restart services",
+                "an interrupted rollout must be finished first, and finishing it may restart services",
                 hint="run `configdb-sync deploy` without `noop`",
             )
         masker = _load_masker(session, request.environment_id)
@@ -152,7 +160,7 @@ def deploy(
             target=target,
             transactions=target.transactions,
             tracker=target.finder.tracker,
-            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart, checker.surveyor),
+            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart, checker.inspector),
             health=HealthMonitor(
                 node_services,
                 session.clock,
@@ -180,18 +188,23 @@ def deploy(
 
 @contextmanager
 def _record_findings_at_exit(session: Session, database: Database, environment_id: int) -> Iterator[None]:
-    """Have the status show what a rollout leaves behind, however it ends. The lock must be released by then."""
+    """When the ``with`` block exits, record findings for any unfinished batch and any stopped services.
+
+    The findings are recorded even if the rollout fails. The rollout lock must be released before the block exits.
+    """
     try:
         yield
     finally:
-        with suppress(ConfigDBSyncError):  # It must not hide the rollout's outcome, and the watch does it again.
+        # An error here must not hide the rollout's outcome. The watcher repeats these checks later.
+        with suppress(ConfigDBSyncError):
             check_interrupted_batch(session, database, environment_id)
             record_outages(FindingStore(database, session.clock), RolloutJournal(database, environment_id))
 
 
 def finish_new_nodes(session: Session, environment_id: int, source: str | Path) -> list[str]:
-    """See ``Environment.finish_new_nodes``."""
-    # The deployment may have added or removed the only nodes on which a change is blocked.
+    """Check the nodes' services after a Fuel deployment. See ``Environment.finish_new_nodes`` for details."""
+    # Recompute the blocked changes, because the deployment may have added or removed the only nodes that a blocked
+    # change applies to.
     with log_tracking_errors():
         _change_attempts(session, environment_id, AttemptRequest(AttemptEditor.update))
     with closing(session.open_database()) as database:
@@ -199,9 +212,10 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
         node_ids = set(tracker.pop_new_nodes())
         with log_tracking_errors():
             check_reset_options(session, tracker, source)
-        untried = {node_id: change for node_id, change in tracker.list_untried().items() if not change.is_checked}
-        # Under this job's lock, an interrupted batch would look attended, and its repair would be refused.
-        has_work = (node_ids or untried) and journal.load().open_batch is None
+        unverified = {node_id: change for node_id, change in tracker.list_unverified().items() if not change.is_checked}
+        # Do not take the rollout lock if a batch is unfinished. The lock would make an interrupted batch appear to be
+        # running, and would prevent `deploy` from finishing it.
+        has_work = (node_ids or unverified) and journal.load().open_batch is None
         services = get_provider(source).get_services(session) if has_work else None
         if services is None:
             return []
@@ -217,8 +231,8 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
         )
         try:
             with _lock_rollout(session, database, environment_id):
-                # A change that has broken the deployed nodes must not be activated on the new ones.
-                checked_ids = finisher.check_untried(untried)
+                # Check the existing nodes first, so that a change that broke them is not activated on new nodes.
+                checked_ids = finisher.check_unverified(unverified)
                 with open_view(session, environment_id) as view:
                     nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
                 return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]
@@ -236,14 +250,17 @@ def _lock_rollout(session: Session, database: Database, environment_id: int) -> 
 def _open_target(
     session: Session, request: RolloutRequest, checker: OptionChecker, *, dry_run: bool
 ) -> Iterator[RolloutSelection]:
-    """Connect to what a plan needs. Raises ``SettingsError`` if the request cannot be carried out."""
+    """Open the connections that are needed to plan a rollout, and yield its ``RolloutSelection``.
+
+    Raises ``SettingsError`` if the request cannot be carried out.
+    """
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
         version = nailgun and nailgun.get_version()
         if request.options.is_noop and version and not version.supports_run_options:
             raise SettingsError(
                 f"Fuel {version.release} does not support `noop`, and would really run the tasks",
-                hint="`dry_run` shows the plan",
+                hint="use `dry_run` instead to see the plan",
             )
         reader_map = load_reader_map(session, environment_id)
         finder = ChangeFinder(DeploymentTracker(database, environment_id), reader_map, nailgun)
@@ -256,14 +273,16 @@ def _open_target(
         journal = RolloutJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
         load_masker = partial(_load_masker, session, environment_id)
-        option_check = PlanOptionCheck(checker.survey, checker.services, load_masker, checker.cache_file, dry_run)
+        option_check = PlanOptionCheck(
+            checker.inspect_options, checker.services, load_masker, checker.cache_file, dry_run
+        )
         yield RolloutSelection(
             node_ids,
             request.options,
             finder,
             transactions,
             option_check,
-            HandEditFinder(partial(_open_planning_run, checker), cache(load_masker)),
+            ManualEditFinder(partial(_open_planning_run, checker), cache(load_masker)),
             open_view=partial(open_view, session, environment_id),
             change_attempts=partial(_change_attempts, session, environment_id),
             refresh=partial(_refresh, session, finder, journal),
@@ -271,11 +290,16 @@ def _open_target(
 
 
 def _open_planning_run(checker: OptionChecker, node_ids: Collection[str]) -> AbstractContextManager[Run]:
-    """Open a run that reads some nodes as the rollout's syncs will. Raises ``SettingsError`` if there are no files."""
+    """Open a sync run for previewing the given nodes, using the same source as the rollout's syncs.
+
+    Raises ``SettingsError`` if that source cannot access the files on the nodes.
+    """
     session, environment_id = checker.bus_session, checker.environment_id
     source = checker.source or find_last_source(session, environment_id)
     if not get_provider(source).supports_writes:
-        raise SettingsError(f"a sync from {source} reads no files on the nodes", hint="set `source` to mcollective")
+        raise SettingsError(
+            f"a sync from {source} does not read the files on the nodes", hint="set `source` to mcollective"
+        )
     options = replace(build_run_options(session.settings, environment_id), nodes=tuple(node_ids))
     return open_run(session, source, options)
 
@@ -290,7 +314,8 @@ def _refresh(session: Session, finder: ChangeFinder, journal: RolloutJournal) ->
 
 def _change_attempts(session: Session, environment_id: int, request: AttemptRequest) -> BlockedChanges:
     with open_view(session, environment_id) as view:
-        # An environment that cannot hold rules has only raw overrides, which nothing can block there.
+        # Blocked changes are stored with the rules, in the bookkeeping data source. An environment without that data
+        # source has only raw overrides, and they cannot be blocked.
         can_record = BOOKKEEPING_DATA_SOURCE in view.storage.definitions
         if not can_record or not (request.keys or view.read_rules().attempts):
             return NOTHING_BLOCKED

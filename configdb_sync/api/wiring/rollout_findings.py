@@ -1,4 +1,4 @@
-"""Open and resolve the findings about interrupted rollouts and missed stages, and post them in Fuel (U39, F10)."""
+"""Maintain the findings about interrupted rollouts and skipped stages, and post them to the Fuel UI (U39, F10)."""
 
 from __future__ import annotations
 
@@ -22,37 +22,38 @@ _LOG = logging.getLogger(__name__)
 
 
 def find_interrupted_batch(session: Session, database: Database, environment_id: int) -> OpenBatch | None:
-    """Return the open batch of ``deploy`` if no rollout is working on it (U39). Raises ``StateError``.
+    """Return the unfinished batch of a rollout that is no longer running, or None if there is no such batch.
 
-    A noop run is left out, because it changes nothing.
+    Batches of noop rollouts are ignored, because they change nothing. Raises ``StateError`` if the state database
+    cannot be used.
     """
     journal = RolloutJournal(database, environment_id)
-    request = journal.load().open_batch
-    if request is None or request.is_noop:
+    open_batch = journal.load().open_batch
+    if open_batch is None or open_batch.is_noop:
         return None
     if is_rollout_locked(database, session.state.path, environment_id, host=socket.gethostname(), clock=session.clock):
         return None
-    # Its rollout may have closed it, and ended, since it was loaded.
-    return request if journal.load().open_batch == request else None
+    # Reload the journal, because the rollout may have finished the batch and exited in the meantime.
+    return open_batch if journal.load().open_batch == open_batch else None
 
 
 def check_interrupted_batch(session: Session, database: Database, environment_id: int) -> None:
-    """Open or resolve the findings for the result of ``find_interrupted_batch``. Raises ``StateError``."""
-    request = find_interrupted_batch(session, database, environment_id)
-    record_interrupted_batch(FindingStore(database, session.clock), environment_id, request)
+    """Open findings if a rollout batch was interrupted, and resolve them otherwise. Raises ``StateError``."""
+    open_batch = find_interrupted_batch(session, database, environment_id)
+    record_interrupted_batch(FindingStore(database, session.clock), environment_id, open_batch)
 
 
 def check_stages(session: Session, environment_id: int) -> bool:
-    """Open or resolve the finding that Fuel has passed over a stage, and return whether it has (F10).
+    """Return whether Fuel skipped one of the plugin's stages, and open or resolve the corresponding finding.
 
-    A failure is only logged, and leaves the finding as it is.
+    If the check fails, no error is raised and the finding is left unchanged.
     """
     missed = None
     with log_tracking_errors(), closing(session.open_database()) as database:
         stage_runs = StageRuns.load(database, environment_id)
         if not any(deployment_id for _, deployment_id in stage_runs.runs):
             return False
-        with suppress(NailgunError, AccessError):  # The commands that call this report Nailgun's outage themselves.
+        with suppress(NailgunError, AccessError):  # The calling commands already report that Nailgun is unavailable.
             if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
                 with nailgun:
                     missed = stage_runs.find_missed(nailgun, nailgun.list_transactions(environment_id))
@@ -62,7 +63,10 @@ def check_stages(session: Session, environment_id: int) -> bool:
 
 
 def notify_fuel(session: Session, environment_id: int) -> None:
-    """Post the findings that cannot wait for the watch, and mark resolved ones as read. A failure is only logged."""
+    """Post rollout findings to the Fuel UI immediately, instead of waiting for the next watch cycle.
+
+    Notifications for resolved findings are marked as read. A failure is only logged.
+    """
     try:
         if nailgun := session.connect_nailgun(fail_fast=True):
             with nailgun, closing(session.open_database()) as database:

@@ -1,4 +1,4 @@
-"""Assemble a run from a session's settings and clients, and execute it (U14, F5)."""
+"""Assemble a sync run from a session's settings and clients, and execute it (U14, F5)."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
 _REFRESH_SECONDS = 120.0
-"""The time to allow for reading a large environment's history."""
+"""The time to allow for reading a large environment's deployment history from Nailgun."""
 _POST_LIMITS: Mapping[str, Any] = {"mco_attempts": 1, "mco_timeout": 10.0}
 _ACCEPT_BY_NAME = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
 
@@ -73,9 +73,10 @@ def build_run_options(
 
 
 def limit_waits(settings: Settings, stage: Stage | None) -> Settings:
-    """Return the settings with which the stage ``post`` waits only briefly for a silent node (F10).
+    """Return the settings for a stage, with shorter default MCollective timeouts for the ``post`` stage (F10).
 
-    It holds up the tasks of all other environments on the master, and no task of its own deployment depends on it.
+    The ``post`` stage should not wait long for an unresponsive node. While it runs, other environments' tasks on the
+    master must wait, and no task in its own deployment depends on the result.
     """
     if stage is not Stage.POST or FailureKind.POST.value in settings.failure_policy:
         return settings
@@ -107,7 +108,10 @@ def open_run(
     *,
     selection: Selection | None = None,
 ) -> Iterator[Run]:
-    """Yield a run with its connections open. ``on_note`` gets a message if nodes of other environments are skipped."""
+    """Open the connections for a sync, and yield the ``Run`` object.
+
+    ``on_note`` is called with a message if nodes are skipped because they belong to another environment.
+    """
     if options.node_changes is ChangeHandling.UNDO:
         _check_supports_writes(source)
     if selection is not None:
@@ -128,7 +132,7 @@ def open_run(
             listener=NullListener() if listener is None else listener,
             clock=session.clock,
             owners=TaskOwners(registry, session.clock, session.author),
-            roster=node_source.roster,
+            node_list=node_source.node_list,
             source=node_source.source,
             load_nailgun_data=node_source.load_nailgun_data,
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
@@ -143,23 +147,29 @@ def open_run(
 
 
 def _fetch_secret_fields(node_source: NodeSource) -> set[KeyPath]:
-    """Return the fields that Fuel declares as secret and whose names do not show it. Failures are only logged."""
-    client, roster = node_source.nailgun, node_source.roster
-    if client is None or roster is None:
+    """Return the fields that Fuel declares as secret but that cannot be recognized as secrets by their names.
+
+    Failures are only logged.
+    """
+    client, node_list = node_source.nailgun, node_source.node_list
+    if client is None or node_list is None:
         return set()
     fields: set[KeyPath] = set()
     try:
-        fields |= client.get_secret_fields(roster.environment)
-        if roster.nodes:  # All nodes of an environment have the same fields.
-            fields |= client.get_node_secret_fields(roster.nodes[0].uid)
-            fields |= client.get_interface_secret_fields(roster.nodes[0].uid)
+        fields |= client.get_secret_fields(node_list.environment)
+        if node_list.nodes:  # All nodes of an environment have the same fields.
+            fields |= client.get_node_secret_fields(node_list.nodes[0].uid)
+            fields |= client.get_interface_secret_fields(node_list.nodes[0].uid)
     except ConfigDBSyncError as error:
         _LOG.warning("cannot read the types of Fuel's settings, so new password fields may not be masked: %s", error)
     return {path for path in fields if not is_secret_path(path)}
 
 
 class SyncJob:
-    """One sync, whose ``deadline`` starts on creation. If the sync hangs, another thread can still get its report."""
+    """A single sync with a deadline, which starts to count down when the job is created.
+
+    If the sync hangs, another thread can still build a partial report.
+    """
 
     def __init__(self, session: Session, options: RunOptions) -> None:
         time_limit = session.settings.time_limit
@@ -175,7 +185,7 @@ class SyncJob:
         self._run_session: RunSession | None = None
 
     def execute(self, run: Run) -> Report:
-        """Lock the environment, sync it and store the report. Raises what ``RunSession.sync`` raises."""
+        """Lock the environment, sync it and store the report. Errors from ``RunSession.sync`` are propagated."""
         session, settings = self._session, self._session.settings
         self.node_statuses = run.statuses
         run_info = RunInfo(
@@ -187,7 +197,7 @@ class SyncJob:
             pid=os.getpid(),
             stage=self._stage_name,
             deployment=find_running_deployment(session, self._options.environment) if self._stage_name else None,
-            environment_name=None if run.roster is None else run.roster.environment_name,
+            environment_name=None if run.node_list is None else run.node_list.environment_name,
         )
         self._run_session = RunSession(
             run,
@@ -202,7 +212,7 @@ class SyncJob:
         return self._run_session.sync()
 
     def stop_and_build_report(self) -> Report:
-        """Mark the run as out of time and return a report of what it has done so far."""
+        """Mark the run as timed out, and return a report of the work done so far."""
         self._progress.stop(self.deadline.build_error())
         return self._progress.build_report()
 
@@ -213,9 +223,10 @@ class SyncJob:
                 self._run_session.save_partial_report(self._progress.build_report())
 
     def summarize_deployment(self, report: Report) -> DeploymentSummary | None:
-        """Return which keys are deployed, after the ``post`` stage or a manual sync that changed overridden keys.
+        """Return a summary of which overridden keys are deployed.
 
-        Failures are only logged.
+        The summary is built only after the ``post`` stage, or after a manual sync that changed overridden keys.
+        Otherwise, the result is None. Failures are only logged.
         """
         stage, environment_id = self._options.stage, self._options.environment
         if stage is not Stage.POST and (stage is not None or not report.changed_keys):
@@ -230,32 +241,37 @@ class SyncJob:
         return summary
 
     def report_missed_stages(self) -> None:
-        """At the end of a deployment, tell Fuel's users at once if one of its stages has not run (F10)."""
+        """At the end of a deployment, post a notification to the Fuel UI if Fuel skipped a stage (F10)."""
         if self._options.stage is Stage.POST and self.deadline.remaining_seconds >= _LINK_UPDATE_SECONDS:
             environment_id = self._options.environment
             if check_stages(self._session, environment_id):
                 notify_fuel(self._session, environment_id)
 
-    def report_untried_changes(self, report: Report, source: str | Path) -> None:
-        """Before Fuel's tasks run, announce the changes that no rollout has tried (U42). Failures are only logged."""
+    def report_unverified_changes(self, report: Report, source: str | Path) -> None:
+        """Notify the Fuel UI if Fuel is about to deploy changes that no rollout has verified (U42).
+
+        This happens in the ``main`` stage, before Fuel's tasks run. Failures are only logged.
+        """
         if self._options.stage is not Stage.MAIN or self.deadline.remaining_seconds < _REFRESH_SECONDS:
             return
-        # A node that could not be read may be silent, and the stage must not wait for it a second time.
+        # Skip the nodes that the sync could not read, to avoid waiting for an unresponsive node again.
         node_ids = {node.plan.node for node in report.nodes if node.plan.examined_sources}
         with log_tracking_errors(), open_tracker(self._session, self._options.environment) as tracker:
-            if any(node.untried or any(entry.is_untried for entry in node.keys) for node in tracker.load().values()):
-                # Most stages have nothing to announce, and should not wait for the code of the health checks.
-                from configdb_sync.api.wiring.stage_notifications import announce_untried_changes
+            if any(
+                node.unverified or any(entry.is_unverified for entry in node.keys) for node in tracker.load().values()
+            ):
+                # Imported lazily, because most stages have nothing to report and do not need the health checks.
+                from configdb_sync.api.wiring.stage_notifications import announce_unverified_changes
 
-                announce_untried_changes(self._session, tracker, source, node_ids)
+                announce_unverified_changes(self._session, tracker, source, node_ids)
 
     def update_dashboard_link(self) -> None:
-        """During a deployment, make the link in the Fuel UI lead to the status page. Failures are only logged.
+        """During a deployment, point the dashboard link in the Fuel UI at the status page.
 
-        If too little time is left, the update is left to the next run.
+        If the deadline is too close, the update is postponed until the next run. Failures are only logged.
         """
         stage, page_url = self._options.stage, get_page_url(self._session.settings)
-        # The first task of a deployment also runs without a page, to remove an obsolete link.
+        # The `pre` stage updates the link even if the status page is disabled, so that an obsolete link is removed.
         should_update = stage is Stage.PRE or (stage is not None and page_url is not None)
         if not should_update or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
             return

@@ -1,4 +1,7 @@
-"""Connect the ConfigDB server to the inventory, the history and the rules, for other tools' requests (U17, U32)."""
+"""Hooks that the ConfigDB server calls when it handles requests from other tools (U17, U32).
+
+The hooks resolve node names, record writes in the history, and reapply the override rules.
+"""
 
 from __future__ import annotations
 
@@ -27,40 +30,52 @@ from configdb_sync.infrastructure.web.errors import HTTPError
 
 _ACTION = "API write"
 _MAX_LOCK_WAIT_SECONDS = 10.0
-"""A waiting request occupies one of the server's few threads, which the sync that has the lock may need too."""
+"""The maximum time that a request waits for the environment lock.
+
+A waiting request occupies one of the server's few threads, and the sync that holds the lock may need that thread.
+"""
 
 
 @dataclass(frozen=True)
 class SessionHooks:
-    """The ``SyncHooks`` of a server. ``application`` is that server without access control and hooks."""
+    """An implementation of the ConfigDB server's ``SyncHooks`` that is backed by a session.
+
+    The hooks access ConfigDB through ``application``, which is the same server without access control or hooks.
+    """
 
     session: Session
     application: WSGIApplication
 
     def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
-        """Resolve a node's name as ``config override --new-node`` does. Raises ``RequestError``."""
+        """Resolve the node name in a level path, allowing the IDs of nodes that have not been synced yet.
+
+        This matches ``config override --new-node``. Raises ``RequestError`` if the name cannot be resolved.
+        """
         with _translate_errors(), self._open_client() as client:
             inventory = self.session.load_inventory(client, environment_id)
             name = dict(levels).get(inventory.addresses.node_level, "")
             if name.isdigit():
                 node_id = name if is_node_id(name) else inventory.resolve(name).id
-                # A node that is not synced yet must not get the data of one that has its ID as a name in the Fuel UI.
+                # Match by ID only. Otherwise, an unsynced node with ID 7 would receive the data of a node that is named
+                # "7" in the Fuel UI.
                 inventory = replace(inventory, nodes=tuple(node for node in inventory.nodes if node.id == node_id))
             return inventory.resolve_levels(levels, allow_new=True)
 
     @contextmanager
     def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[list[str]]:
-        """Lock the environment while the block writes a document, then do what ``config override`` does after a write.
+        """Lock the environment while the ``with`` block writes a document, and then record the write.
 
-        The lock keeps the write from failing a stage that is rendering the same node. Raises ``RequestError``.
+        As with ``config override``, the write is added to the history and the rules are reapplied. Without the lock,
+        the write could cause a concurrent stage to fail on the same node. Raises ``RequestError`` on failure.
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
             editor = documents.editor
             names_by_id = {definition_id: name for name, definition_id in editor.storage.definitions.items()}
-            # The server ignores the values of outer levels, so the URL may have other ones than the node.
+            # Find the node by its innermost level. The server ignores the values of outer levels, so their values in
+            # the URL may differ from the node's.
             node_paths = (node.levels for node in editor.inventory.nodes if node.levels[-1] == location.last_level)
             address = documents.locate(next(node_paths, location.levels), names_by_id[location.definition_id])
-            # Whatever would prevent the history entry must refuse the write before it happens.
+            # Run these checks first, so that a write is rejected if it could not be recorded in the history.
             check_reason(authorship.comment)
             editor.check_writable(address.data_source)
             editor.read_rules()
@@ -78,7 +93,7 @@ class SessionHooks:
                 errors = (error,)
             if errors:
                 raise RetryLaterError(
-                    f"the document was stored, but some effective data may lack it until the next sync: {errors[0]}"
+                    f"the document was stored, but the effective data may be outdated until the next sync: {errors[0]}"
                 )
 
     @contextmanager
@@ -96,7 +111,7 @@ class SessionHooks:
 
 @contextmanager
 def _translate_errors() -> Iterator[None]:
-    """Turn the errors of commands into those of the server."""
+    """Convert configdb-sync errors into the corresponding request errors of the ConfigDB server."""
     try:
         yield
     except (HTTPError, RequestError, StateError):

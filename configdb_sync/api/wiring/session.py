@@ -1,4 +1,4 @@
-"""Settings, and the clients, databases and keys that are created from them (U3)."""
+"""The ``Session`` class, which creates clients, database connections and keys from the settings (U3, U5)."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ from configdb_sync.fuel.plugin.fuel_settings import (
     PLUGIN_NAME,
     Master,
     PluginSection,
-    add_client_login,
+    add_client_credentials,
     add_master_defaults,
-    drop_nailgun_without_login,
+    drop_nailgun_without_credentials,
     load_plugin_layers,
 )
 from configdb_sync.infrastructure.http.session import NO_RETRIES, RetryPolicy
@@ -57,7 +57,7 @@ if TYPE_CHECKING:
     from configdb_sync.tenants.registry import Registry
 
 MASTER = Master()
-"""The files of the Fuel master, if this machine is one."""
+"""Provides access to Fuel's files when this machine is a Fuel master."""
 _LOG = logging.getLogger(__name__)
 _SHORT_TIMEOUTS = TransferLimits(connect=3.0, read=5.0, total=10.0)
 
@@ -71,13 +71,17 @@ def _get_local_user() -> str:
 
 @dataclass(frozen=True)
 class Session:
-    """Settings, and the resources that are created from them on first use.
+    """The settings, together with the resources that are created from them on first use.
 
-    ``run_id`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin
-    settings are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
-    ``shared_client`` is used instead of a new connection, and is left open. ``show_secrets`` turns masking off, and
-    is only for queries, whose results are not stored. Only a stage has a ``nailgun_timeout``, through which all of
-    its Nailgun clients learn that one has timed out (F8).
+    Attributes:
+        run_id: The run ID that is recorded with every change.
+        author: The author that is recorded with every change.
+        environment_id: The environment whose plugin settings are included in ``settings``, if any.
+        load_settings: A function that loads the settings for another environment.
+        shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
+        show_secrets: Disable masking. Use this only for queries, because their results are not stored.
+        nailgun_timeout: An event that all Nailgun clients of a stage share. It is set when any of them times out (F8).
+            Outside a stage, this attribute is None.
     """
 
     settings: Settings
@@ -91,9 +95,10 @@ class Session:
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
 
     def for_environment(self, environment_id: int, *, offline: bool = False) -> Session:
-        """Return a session that includes an environment's plugin settings. Raises ``SettingsError``.
+        """Return a session that includes an environment's plugin settings.
 
-        With ``offline``, they come only from the master's files, so a Nailgun that hangs costs no time.
+        If ``offline`` is true, the plugin settings are read only from files on the master, so an unresponsive Nailgun
+        causes no delay. Raises ``SettingsError`` if the settings are invalid.
         """
         if self.load_settings is None or environment_id == self.environment_id:
             return self
@@ -106,10 +111,13 @@ class Session:
         return open_state(self._locate_state())
 
     def require_state(self, *, uses_configdb: bool) -> None:
-        """Raise ``StateError`` if the state directory is missing although the data that is needed would be in it (R8).
+        """Raise ``StateError`` if a command needs data from a state directory that does not exist (R8).
 
-        That is the embedded ConfigDB with ``uses_configdb``, and otherwise the state database. The default directory
-        cannot be mistyped, so it may be missing.
+        This check catches a mistyped ``state`` setting, so it does not apply to the default directory. It is also
+        skipped if the data is stored elsewhere, such as in PostgreSQL.
+
+        Args:
+            uses_configdb: True if the command needs ConfigDB, and False if it needs the state database.
         """
         settings = self.settings
         if settings.state is None or self._locate_state() == SYSTEM_STATE_PATH:
@@ -126,7 +134,10 @@ class Session:
 
     @functools.cached_property
     def masker(self) -> Masker:
-        """Masks what looks like a secret. ``OverrideStorage.load_masker`` adds an environment's other secrets."""
+        """The base masker, which hides values that look like secrets.
+
+        ``OverrideStorage.load_masker`` extends it with the secrets of a specific environment.
+        """
         return Masker(self.state.read_mask_key(), show_secrets=self.show_secrets)
 
     @property
@@ -143,48 +154,52 @@ class Session:
 
     @property
     def reader_threads(self) -> int:
-        """The number of threads for reading ConfigDB. In-process SQLite is CPU-bound, so it gets one."""
+        """The number of threads for reading ConfigDB. It is 1 for embedded SQLite, which is CPU-bound."""
         is_local = self.settings.configdb == EMBEDDED and self.configdb_database_url.startswith("sqlite")
         return 1 if is_local else self.settings.parallel
 
     @property
     def database_url(self) -> str:
-        """URL of the database for runs, records and tenants."""
+        """URL of the state database, which stores runs, sync records and tenants."""
         return with_key_file(self.settings.database or self.state.database_url, self.settings.key_file)
 
     @functools.cached_property
     def keyring(self) -> Keyring | None:
-        """The keys that stored contents are encrypted with, None if no key file is set. Raises ``SettingsError``."""
+        """The encryption keys for stored data, or None if no key file is set. Raises ``SettingsError``."""
         return None if self.settings.key_file is None else Keyring(self.settings.key_file.absolute())
 
     @property
     def environ(self) -> dict[str, str]:
-        """The process environment for a Keystone login, with the ``OS_*`` variables of the ``login`` setting.
+        """The environment variables to use for Keystone authentication.
 
-        Raises ``SettingsError`` if a file that the login names does not exist.
+        These are the process's variables, except that the ``OS_*`` variables come from the ``login`` setting. Raises
+        ``SettingsError`` if the credentials refer to a file that does not exist.
         """
         variables = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
         return variables | dict(self.settings.validate_login())
 
     def open_database(self) -> Database:
-        """Open the database for runs, records and tenants, and migrate it if necessary."""
+        """Open the state database, and migrate it if necessary."""
         return open_store(self.database_url)
 
     def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""
-        # Deferred: most commands never look at tenants.
+        # Imported lazily, because most commands do not use tenants.
         from configdb_sync.tenants.registry import Registry, open_registry
 
         return Registry(open_registry(self.database_url, connections=connections))
 
     def load_inventory(self, client: ConfigDBClient, environment_id: int) -> Inventory:
-        """Return an environment's nodes. Raises ``UnknownNameError`` if it does not exist, and ``ConfigDBError``."""
+        """Return the inventory of an environment's nodes.
+
+        Raises ``UnknownNameError`` if the environment does not exist, or another ``ConfigDBError`` if a request fails.
+        """
         with closing(self.open_database()) as database:
             fqdns, removed_ids = load_fqdns(database, environment_id), RemovedNodeStore(database, environment_id).load()
         inventory = load_inventory(
             client, environment_id, levels=self.settings.levels, data_sources=self.settings.data_sources, fqdns=fqdns
         )
-        return inventory.set_aside(removed_ids)
+        return inventory.mark_as_removed(removed_ids)
 
     def connect_nailgun(self, *, fail_fast: bool = False) -> NailgunClient | None:
         """Return a Nailgun client, or None if Nailgun is not configured.
@@ -194,7 +209,7 @@ class Session:
         settings = self.settings
         if settings.nailgun is None:
             return None
-        # Deferred: it loads requests.
+        # Imported lazily, because the module loads the `requests` library.
         from configdb_sync.fuel.nailgun.connect import DEFAULT_LIMITS, connect
 
         limits, policy = (_SHORT_TIMEOUTS, NO_RETRIES) if fail_fast else (DEFAULT_LIMITS, None)
@@ -210,9 +225,10 @@ class Session:
 
     @contextmanager
     def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
-        """Yield a client of the configured ConfigDB, whose writes name this session's run and author (U17).
+        """Yield a client for the configured ConfigDB.
 
-        ``policy`` replaces the default retry policy.
+        The client records this session's run ID and author with every write (U17). ``policy`` replaces the default
+        retry policy.
         """
         if self.shared_client is not None:
             yield self.shared_client
@@ -241,7 +257,7 @@ class Session:
 
     @property
     def master(self) -> Master:
-        """The files of the Fuel master, if this machine is one."""
+        """An object that provides access to Fuel's files when this machine is a Fuel master."""
         return MASTER
 
     def list_member_ids(self, environment_id: int) -> frozenset[str] | None:
@@ -250,7 +266,7 @@ class Session:
 
     def get_default_trust(self, url: str) -> Trust:
         """Return the TLS trust settings for a server that has no CA file configured (U12)."""
-        # Deferred: it loads requests.
+        # Imported lazily, because the module loads the `requests` library.
         from configdb_sync.fuel.nailgun.connect import get_nailgun_trust, is_master_web_server
 
         nailgun_url = self.settings.nailgun
@@ -259,7 +275,7 @@ class Session:
         return Trust()
 
     def _get_configdb_url_on_nailgun(self) -> str | None:
-        """Return ConfigDB's URL on Nailgun, the fallback if Keystone's catalog has none (U5)."""
+        """Return the URL of the ConfigDB inside Nailgun, which is used if Keystone's catalog lists no ConfigDB."""
         nailgun = self.connect_nailgun()
         if nailgun is None:
             return None
@@ -277,11 +293,17 @@ def open_session(
     author: str | None = None,
     clock: Clock | None = None,
 ) -> Session:
-    """Read the settings and return a session (U3). Raises ``SettingsError``.
+    """Read the settings and return a session.
 
-    ``explicit_settings`` take precedence over all others; None means not given. On a Fuel master, the plugin settings
-    of ``environment_id`` are included. They come from the master's files and, with ``ask_nailgun``, from Nailgun. The
-    files win during a deployment (``staged``).
+    Args:
+        explicit_settings: Settings that take precedence over all other sources. None values are ignored.
+        environment_id: On a Fuel master, also load this environment's plugin settings.
+        staged: Whether the session runs a stage of a deployment. If so, the plugin settings in the master's files take
+            precedence over the settings in Nailgun.
+        ask_nailgun: Read the plugin settings from Nailgun as well as from the master's files.
+
+    Raises:
+        SettingsError: A setting is invalid.
     """
     path = settings_file or os.environ.get("CONFIGDB_SYNC_SETTINGS")
     nailgun_timeout = threading.Event() if staged else None
@@ -305,7 +327,10 @@ def open_session(
 
 
 def open_service_session() -> Session:
-    """Return the session that a systemd unit gets: root's, without this process's variables. See ``open_session``."""
+    """Return a session with the same settings that the systemd services use.
+
+    The settings are read as for the root user, and this process's environment variables are ignored.
+    """
     state_path = locate_state(read_settings({}, {}).state, {}, is_root=True)
     load_settings = functools.partial(
         _load_settings, {"state": str(state_path)}, {}, None, staged=False, ask_nailgun=False
@@ -324,8 +349,10 @@ def _load_settings(
     nailgun_timeout: threading.Event | None = None,
 ) -> Settings:
     def read_with_layers(layers: Sequence[SettingsLayer]) -> Settings:
-        settings = add_client_login(read_settings(explicit_settings, environ, settings_file, layers), MASTER, layers)
-        return drop_nailgun_without_login(add_master_defaults(settings, MASTER, environ), layers)
+        settings = add_client_credentials(
+            read_settings(explicit_settings, environ, settings_file, layers), MASTER, layers
+        )
+        return drop_nailgun_without_credentials(add_master_defaults(settings, MASTER, environ), layers)
 
     if environment_id is None:
         return read_with_layers(())

@@ -1,6 +1,9 @@
-"""The sources that nodes are read from: the message bus, Nailgun, or a directory of node trees.
+"""The sources from which node data is read: the message bus, Nailgun, or a local directory.
 
-Only ``get_provider`` interprets a source's name, and only ``_parse_recorded_source`` what a run stored about it.
+A source directory contains a *node tree* for each node, which is a subdirectory with that node's files.
+
+Each kind of source has a ``Provider``. Other code should not interpret source names itself. It should call
+``get_provider``, or ``_parse_recorded_source`` for a source that was stored with a sync run.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ from configdb_sync.core.sync.stages import format_note_log_line
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
 from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.node_list import Roster, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import NailgunNodeList, get_skip_reason
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_in_trees, remove_over_bus
 from configdb_sync.fuel.nodes.nailgun import NailgunNodes
@@ -44,7 +47,7 @@ if TYPE_CHECKING:
     from configdb_sync.fuel.mcollective.client import BusRpc
 
 MCOLLECTIVE = "mcollective"
-"""The source that reads the nodes over the message bus. A directory of that name is ``./mcollective``."""
+"""The source that reads the nodes over the message bus. For a directory with this name, use ``./mcollective``."""
 
 NAILGUN = "nailgun"
 """The source that reads Nailgun's deployment data."""
@@ -56,13 +59,13 @@ NoteHandler = Callable[[str], None]
 
 @dataclass(frozen=True)
 class NodeSource:
-    """The nodes, what Nailgun knows about them, and the source of their documents.
+    """An open source of node data, together with Nailgun's node list if it is available.
 
-    ``nailgun`` is the client that has fetched ``roster``. It is logged in, and stays open as long as the source.
+    ``nailgun`` is the authenticated client that fetched the node list. It remains open until the source is closed.
     """
 
     nodes: Nodes
-    roster: Roster | None = None
+    node_list: NailgunNodeList | None = None
     source: DocumentSource = field(default_factory=FileSource)
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
     nailgun: NailgunClient | None = None
@@ -72,11 +75,11 @@ class Provider(ABC):
     """A means of reaching the nodes. Callers check the capability flags instead of the provider's class."""
 
     supports_writes: ClassVar[bool] = True
-    """Whether it reads the nodes' own files, and can change them."""
+    """Whether the provider reads the nodes' actual files and can change them."""
     is_remote: ClassVar[bool] = False
-    """Whether it contacts every node that it reads. That is slow, and nodes that do not reply are not listed."""
+    """Whether the provider contacts each node. Such a provider is slow, and does not list unresponsive nodes."""
     omits_departing_nodes: ClassVar[bool] = False
-    """Whether it lacks data for nodes that are about to be deleted, although Nailgun still lists them."""
+    """Whether the provider omits nodes that Nailgun still lists but that are about to be deleted."""
 
     @abstractmethod
     def open(
@@ -88,15 +91,18 @@ class Provider(ABC):
     def remove_backend(
         self, session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest, /
     ) -> Iterator[RemovalResult | NodeError]:
-        """Run the program that removes the Hiera backend on the given nodes, or on all."""
+        """Run the Hiera backend's removal program on the given nodes, or on all nodes if ``node_ids`` is empty."""
 
     def open_all_existing_nodes(self, environment_id: int | None) -> Nodes | None:
-        """Return the nodes if this provider lists every existing one, so that an unlisted node is gone. Else None."""
+        """Return all existing nodes, or None if this provider cannot guarantee a complete list.
+
+        Callers may assume that any node missing from the result has been removed.
+        """
         del environment_id
         return None
 
     def get_services(self, session: Session) -> NodeServices | None:
-        """Return the means to check the nodes' services, or None if the nodes are only files."""
+        """Return a client for the services on the nodes, or None if the provider has no access to running nodes."""
         del session
         return None
 
@@ -109,7 +115,7 @@ class _BusProvider(Provider):
         self, session: Session, options: RunOptions, nailgun: NailgunNodes | None, on_note: NoteHandler | None
     ) -> Iterator[NodeSource]:
         environment_id, settings = options.environment, session.settings
-        roster = None if nailgun is None else nailgun.roster
+        node_list = None if nailgun is None else nailgun.node_list
 
         def report_skipped_nodes(node_ids: Sequence[str]) -> None:
             if on_note is not None:
@@ -117,9 +123,9 @@ class _BusProvider(Provider):
 
         with open_bus(settings) as bus:
             connect_nodes = partial(_connect_bus_nodes, bus, settings, environment_id)
-            if roster is not None:
-                nodes = connect_nodes(expected_ids=_list_expected_ids(roster, options.nodes))
-                yield NodeSource(SelectedNodes(nodes, roster, roster.by_id.keys(), options.nodes), roster)
+            if node_list is not None:
+                nodes = connect_nodes(expected_ids=_list_expected_ids(node_list, options.nodes))
+                yield NodeSource(SelectedNodes(nodes, node_list, node_list.by_id.keys(), options.nodes), node_list)
             else:
                 member_ids = session.list_member_ids(environment_id)
                 nodes = connect_nodes(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
@@ -151,7 +157,7 @@ class _NailgunProvider(Provider):
         if nailgun is None:
             raise SettingsError("Nailgun's address is not set", hint="set `nailgun` to https://<master>:8443")
         nailgun.list_ids()  # Fail early if the nodes cannot be listed.
-        yield NodeSource(nailgun, nailgun.roster, NailgunSource(nailgun))
+        yield NodeSource(nailgun, nailgun.node_list, NailgunSource(nailgun))
 
     def remove_backend(self, *_: object) -> NoReturn:
         raise SettingsError("Nailgun cannot change files on nodes", hint="set `source` to mcollective or a directory")
@@ -165,10 +171,12 @@ class _DirectoryProvider(Provider):
     def open(
         self, session: Session, options: RunOptions, nailgun: NailgunNodes | None, _on_note: NoteHandler | None
     ) -> Iterator[NodeSource]:
-        roster = None if nailgun is None else nailgun.roster
+        node_list = None if nailgun is None else nailgun.node_list
         nodes = DirectoryNodes(self.root, env=options.environment, writable=session.settings.writable)
         nodes.list_ids()  # Fail early if the directory cannot be listed.
-        yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
+        yield NodeSource(
+            nodes if node_list is None else SelectedNodes(nodes, node_list, requested=options.nodes), node_list
+        )
 
     def remove_backend(
         self, _session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
@@ -185,7 +193,7 @@ _SOURCES_BY_LOCATION = {BUS_LOCATION: MCOLLECTIVE, NAILGUN_LOCATION: NAILGUN}
 
 
 def get_provider(source: str | Path) -> Provider:
-    """Return the provider of a source. A ``Path``, or any unknown name, is a directory of node trees."""
+    """Return the provider for a source. A ``Path`` or an unrecognized name is treated as a directory."""
     return _PROVIDERS.get(source) or _DirectoryProvider(Path(source))
 
 
@@ -197,10 +205,10 @@ def _parse_recorded_source(location: str) -> str | Path | None:
 
 
 def find_last_source(session: Session, environment_id: int) -> str | Path:
-    """Return the source of an environment's last sync. Raises ``SettingsError`` if it was never synced.
+    """Return the source of an environment's last sync.
 
-    A run that synced no node does not count. An upload from Nailgun writes to no node, so it counts only if no
-    recorded sync read the nodes' files.
+    Runs that did not sync any node are ignored. A sync from Nailgun cannot write to the nodes, so Nailgun is returned
+    only if no other source was recorded. Raises ``SettingsError`` if the environment was never synced.
     """
     with closing(session.open_database()) as database:
         locations = RunStore(database, session.clock).list_sources(environment_id)
@@ -214,13 +222,19 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
 
 
 def read_environment_ids(source: str | Path | None) -> list[int]:
-    """Return the environments that the files in a directory name; none for other sources. Raises ``SettingsError``."""
+    """Return the environment IDs that appear in the node files of a source directory.
+
+    The list is empty if the source is not a directory. Raises ``SettingsError`` if the directory cannot be read.
+    """
     nodes = None if source is None else get_provider(source).open_all_existing_nodes(None)
     return [] if nodes is None else sorted(set(iter_environment_ids(nodes)))
 
 
 def can_forget_nodes(session: Session, environment_id: int, source: str | Path | None = None) -> bool:
-    """Return whether Nailgun or the source, by default that of the last sync, can prove that a node is gone."""
+    """Return whether removed nodes can be detected reliably, which requires Nailgun or a source directory.
+
+    ``source`` defaults to the source of the last sync.
+    """
     if session.settings.nailgun is not None:
         return True
     try:
@@ -234,11 +248,16 @@ def can_forget_nodes(session: Session, environment_id: int, source: str | Path |
 def open_source(
     session: Session, source: str | Path, options: RunOptions, on_note: NoteHandler | None = None
 ) -> Iterator[NodeSource]:
-    """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a directory of node trees.
+    """Open a source (``mcollective``, ``nailgun`` or a directory), and yield the environment's nodes.
 
-    If the settings name Nailgun, it provides the list of nodes (U4). Raises ``SettingsError``, ``NailgunError``,
-    ``AccessError``, and ``EnvironmentMismatchError`` if Nailgun has no such environment. A stage needs only the nodes'
-    files, so it continues if Nailgun cannot be used (F7, F8).
+    If Nailgun is configured, it provides the node list (U4). If Nailgun fails during a stage, the stage continues
+    without it, because a stage needs only the nodes' files (F7, F8).
+
+    Raises:
+        SettingsError: The source or its settings are invalid.
+        NailgunError: A request to Nailgun failed.
+        AccessError: The credentials were rejected.
+        EnvironmentMismatchError: The environment does not exist in Nailgun.
     """
     provider = get_provider(source)
     with ExitStack() as connections:
@@ -246,7 +265,7 @@ def open_source(
         try:
             if (client := session.connect_nailgun()) is not None:
                 connections.enter_context(client)
-                nailgun = NailgunNodes(client, _fetch_roster(client, options.environment))
+                nailgun = NailgunNodes(client, _fetch_node_list(client, options.environment))
         except (NailgunError, ConfigDBError, SettingsError) as error:  # Keystone's errors are ConfigDB errors.
             if options.stage is None or not provider.supports_writes:
                 raise
@@ -256,15 +275,17 @@ def open_source(
         if nailgun is not None:
             node_source = replace(node_source, load_nailgun_data=nailgun.find_data, nailgun=client)
         elif has_nailgun_failed:
-            # This differs from having no Nailgun: it may know that a password below an override is retired.
+            # Return None to distinguish an unavailable Nailgun from an unconfigured one. Nailgun's data might have
+            # shown that the base value of an overridden password is obsolete.
             node_source = replace(node_source, load_nailgun_data=lambda _: None)
         yield node_source
 
 
 def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool = False) -> list[Node] | None:
-    """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment.
+    """Fetch an environment's nodes from Nailgun.
 
-    Pass ``confirm`` if the data of other nodes will be deleted; see ``NailgunClient.confirm_node_list``.
+    Return None if Nailgun is not configured or the environment does not exist. If you will delete the data of unlisted
+    nodes, set ``confirm`` to verify the list with ``NailgunClient.confirm_node_list``.
     """
     nailgun, nodes = session.connect_nailgun(), None
     if nailgun is None:
@@ -279,11 +300,11 @@ def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool =
     return nodes
 
 
-def _fetch_roster(nailgun: NailgunClient, environment_id: int) -> Roster:
+def _fetch_node_list(nailgun: NailgunClient, environment_id: int) -> NailgunNodeList:
     """Return Nailgun's list of an environment's nodes."""
     nodes = nailgun.list_nodes(environment_id)
     name = sanitize_line(nailgun.get_cluster(environment_id).name)
-    return Roster(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id), name)
+    return NailgunNodeList(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id), name)
 
 
 def _connect_bus_nodes(
@@ -295,7 +316,7 @@ def _connect_bus_nodes(
     awaited_ids: Collection[str] = (),
 ) -> Nodes:
     """Return the nodes on the bus. See ``MCollectiveNodes`` for ``expected_ids`` and ``awaited_ids``."""
-    # Deferred: it loads stomp.py.
+    # Imported lazily, because the module loads stomp.py.
     from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 
     return MCollectiveNodes(
@@ -308,18 +329,18 @@ def _connect_bus_nodes(
     )
 
 
-def _list_expected_ids(roster: Roster, requested_ids: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the IDs of the nodes that should respond: the requested ones, else all that are ready."""
+def _list_expected_ids(node_list: NailgunNodeList, requested_ids: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the IDs of the nodes that should respond according to Nailgun, limited to ``requested_ids`` if given."""
     return tuple(
         node.uid
-        for node in roster.nodes
+        for node in node_list.nodes
         if get_skip_reason(node) is None and (not requested_ids or node.uid in requested_ids)
     )
 
 
 def open_bus(settings: Settings) -> BusRpc:
     """Return a client of the message bus, which connects on first use. Raises ``SettingsError``."""
-    # Deferred: it loads stomp.py.
+    # Imported lazily, because the module loads stomp.py.
     from configdb_sync.fuel.mcollective.client import BusRpc
 
     return BusRpc(load_bus_settings(settings))
@@ -328,9 +349,10 @@ def open_bus(settings: Settings) -> BusRpc:
 def load_bus_settings(settings: Settings) -> BusSettings:
     """Return MCollective's client settings, with the connection limits from ``settings``.
 
-    Raises ``SettingsError``, also for unusable TLS files: a retry would not help.
+    Raises ``SettingsError`` if the configuration is invalid. Unusable TLS files are also reported as a settings error,
+    because retrying the connection would not help.
     """
-    # Deferred: it loads stomp.py.
+    # Imported lazily, because the module loads stomp.py.
     from configdb_sync.fuel.mcollective import transport
 
     settings.get_file("mco_config")  # Raises if the file is missing.
@@ -345,6 +367,6 @@ def load_bus_settings(settings: Settings) -> BusSettings:
         except OSError as error:
             raise SettingsError(
                 f"{settings.mco_config}: plugin.rabbitmq.pool.{pool_number}.ssl: {error}",
-                hint="check this setting and the file that it names",
+                hint="check this setting and the file that it refers to",
             ) from None
     return bus_settings

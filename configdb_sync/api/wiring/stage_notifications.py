@@ -1,4 +1,7 @@
-"""Tell Fuel's users when a stage gives deployed nodes a change that no rollout has tried (U42)."""
+"""Notify the Fuel UI when a Fuel deployment applies unverified changes to existing nodes (U42).
+
+A change is unverified if no rollout (``configdb-sync deploy``) has checked it.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,11 @@ from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker, describe_untried_keys, list_untried_keys
+from configdb_sync.core.deploy.verify.unverified_changes import (
+    UnverifiedChangeChecker,
+    describe_unverified_keys,
+    list_unverified_keys,
+)
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.operations.findings.notifications import format_heading
@@ -21,12 +28,13 @@ from configdb_sync.operations.findings.notifications import format_heading
 _LOG = logging.getLogger(__name__)
 
 
-def announce_untried_changes(
+def announce_unverified_changes(
     session: Session, tracker: DeploymentTracker, source: str | Path, node_ids: Collection[str]
 ) -> None:
-    """Notify Fuel about the untried keys of the nodes that a stage has synced, and note their daemons for the check.
+    """Notify the Fuel UI of the unverified changes on the nodes that a stage has synced.
 
-    Each change is announced once. Raises ``BusError`` and ``StateError``.
+    Each change is announced only once. The current state of the nodes' daemons is also recorded, as a baseline for the
+    health check after the deployment. Raises ``BusError`` or ``StateError``.
     """
     journal = RolloutJournal(tracker.database, tracker.environment_id)
     entry = journal.load()
@@ -37,14 +45,16 @@ def announce_untried_changes(
     keys, unannounced = {}, {}
     for node_id in (nodes.keys() & node_ids).difference(batch_ids):
         node = nodes[node_id]
-        if node_keys := list_untried_keys(node):
+        if node_keys := list_unverified_keys(node):
             keys[node_id] = node_keys
-            unannounced[node_id] = [key.key for key in node_keys if not node.untried or key not in node.untried.keys]
+            unannounced[node_id] = [
+                key.key for key in node_keys if not node.unverified or key not in node.unverified.keys
+            ]
     if any(unannounced.values()):
         _notify(session, tracker.environment_id, unannounced)
     if keys:
         health = HealthMonitor(get_provider(source).get_services(session), session.clock)
-        UntriedChecker(tracker, journal, health).record_baseline(keys)
+        UnverifiedChangeChecker(tracker, journal, health).record_baseline(keys)
 
 
 def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection[KeyPath]]) -> None:
@@ -53,14 +63,14 @@ def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection
         with open_view(session, environment_id) as view:
             rule_set = view.read_rules()
             node_keys = [(node, key) for node in view.inventory.nodes for key in keys.get(node.id, ())]
-            # The text has no values, so the stage need not scan a node's documents for secrets a second time.
+            # The notification contains no values, so there is no need to scan the nodes' documents for secrets again.
             masker = view.storage.load_masker(view.base_masker, rule_set)
-            text = describe_untried_keys(node_keys, rule_set, masker)
+            text = describe_unverified_keys(node_keys, rule_set, masker)
         _LOG.warning("%s", text)
         if nailgun := session.connect_nailgun(fail_fast=True):
             with nailgun:
                 heading = format_heading(environment_id, nailgun.get_cluster(environment_id).name)
-                advice = f"Run `configdb-sync status --env {environment_id}` when it has ended."
+                advice = f"Run `configdb-sync status --env {environment_id}` after the deployment."
                 nailgun.notify(environment_id, f"{heading}: {text}. {advice}")
     except ConfigDBSyncError as error:
         _LOG.warning("cannot notify the Fuel UI: %s", error)

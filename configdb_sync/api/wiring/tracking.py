@@ -1,4 +1,7 @@
-"""Connect the tracker of deployed keys to a session's database, Nailgun and findings (U34)."""
+"""Connect the deployment tracker to a session's state database, Nailgun client and findings (U34).
+
+The deployment tracker records which overridden keys have been deployed on each node.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +29,16 @@ _LOG = logging.getLogger(__name__)
 
 @contextmanager
 def open_tracker(session: Session, environment_id: int) -> Iterator[DeploymentTracker]:
-    """Yield an environment's tracker. Raises ``StateError``."""
+    """Yield the tracker that records which of an environment's keys are deployed. Raises ``StateError``."""
     with closing(session.open_database()) as database:
         yield DeploymentTracker(database, environment_id)
 
 
 def find_running_batch(session: Session, environment_id: int) -> list[str] | None:
-    """Return the nodes of the batch that Fuel is running for ``deploy`` now, so that a stage need sync only those.
+    """Return the node IDs of the rollout batch that Fuel is currently deploying, or None.
 
-    The result is None unless Nailgun confirms it: a batch stays open after an interruption, while Fuel moves on.
+    A stage uses the result to sync only those nodes. Nailgun must confirm that the batch's transaction is running,
+    because an interrupted batch remains in the rollout journal while Fuel runs other deployments.
     """
     try:
         with closing(session.open_database()) as database:
@@ -45,12 +49,15 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
             if transaction is not None and transaction.is_running:
                 return open_batch.batch.node_ids
     except ConfigDBSyncError as error:
-        _LOG.info("cannot tell whether this is a batch of `deploy`: %s", error)
+        _LOG.info("cannot determine whether this deployment is part of a rollout: %s", error)
     return None
 
 
 def find_running_deployment(session: Session, environment_id: int) -> int | None:
-    """Return the value of ``RunInfo.deployment`` for a stage that begins now."""
+    """Return the ID of the running Fuel deployment, which a stage stores as ``RunInfo.deployment``.
+
+    Return 0 if no deployment is running, and None if Nailgun cannot be queried.
+    """
     try:
         if nailgun := session.connect_nailgun(fail_fast=True):
             with nailgun:
@@ -64,7 +71,10 @@ def find_running_deployment(session: Session, environment_id: int) -> int | None
 def track_changes(
     session: Session, storage: OverrideStorage, check_writable: Callable[[str], None]
 ) -> Iterator[WriteAccess]:
-    """Yield write access whose changes show in the counts and the findings at once. The caller holds the lock."""
+    """Yield a ``WriteAccess`` that updates the key counts and the findings immediately after each override change.
+
+    The caller must hold the environment lock.
+    """
 
     def record_blocked(blocked: BlockedChanges) -> None:
         with log_tracking_errors():
@@ -72,15 +82,17 @@ def track_changes(
 
     with open_tracker(session, storage.environment_id) as tracker:
         changes = ChangeTracker(tracker)
-        with changes.vouch_for_writes(storage.client, session.run_id):
+        with changes.keep_counts_valid(storage.client, session.run_id):
             yield WriteAccess(check_writable, changes.record, record_blocked)
 
 
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:
-    """Find out from Nailgun's history which keys are deployed, and store the result. Raises ``StateError``.
+    """Determine from Nailgun's task history which overridden keys are deployed, and store the result.
 
-    Without Nailgun, the waiting keys become unknown and the summary says why. A Nailgun that hangs costs a few
-    seconds, and none is contacted unless a key is tracked.
+    Nailgun is contacted only if there are keys to check, and the requests time out after a few seconds. If Nailgun is
+    unavailable, the keys that are waiting for deployment are marked as unknown, and the summary contains the reason.
+
+    Raises ``StateError`` if the state database cannot be used.
     """
     with open_tracker(session, environment_id) as tracker:
         try:
@@ -96,7 +108,7 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
 def _refresh(session: Session, tracker: DeploymentTracker) -> None:
     if not tracker.list_keys():
         return
-    # On a master, Nailgun's address and the login are among the environment's plugin settings.
+    # On a Fuel master, Nailgun's address and credentials are part of the environment's plugin settings.
     session = session.for_environment(tracker.environment_id, offline=True)
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
