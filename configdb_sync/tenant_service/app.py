@@ -1,4 +1,7 @@
-"""The WSGI application of an endpoint: it routes, authenticates, authorizes and meters each request."""
+"""The WSGI application for one endpoint of the tenant service (T1, T14, T16, T17, R5).
+
+It routes, authenticates, authorizes and meters each request.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,7 @@ class TenantsApplication:
                 environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
             response, match = self._respond_to_request(environ, logged_request)
             _set_request_id_and_reason_phrase(response, logged_request.request_id)
-            # Otherwise a cache may keep a redirect, a 404 or a 410 for as long as it likes.
+            # Without this header, a cache may store a redirect, a 404 or a 410 response indefinitely.
             response.headers.setdefault("Cache-Control", "no-store")
             response.headers.add("Link", f'<{OPENAPI_PATH}>; rel="service-desc"')
             elapsed_seconds = self.context.clock.monotonic() - started_at
@@ -129,7 +132,8 @@ class TenantsApplication:
         if is_page:
             return pages.render_error(self.context, environ, error, logged_request.request_id), match
         if match is not None and match.template == VERSION_PATH:
-            # People try this URL first, but it lists the tenants, so it cannot be open like the other roots.
+            # New users often try this URL first. It requires authentication because it lists the tenants, so point them
+            # to the API description.
             error = http_error(error.status, f"{error.message}; {OPENAPI_PATH} describes this API", *error.headers)
         return build_error_response(error, logged_request.request_id), match
 
@@ -145,7 +149,7 @@ class TenantsApplication:
         may_read_secrets = rule is not None and self._may_read_secrets(caller, rule, match)
         is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller)
         if route.is_page and route.rules is not None:
-            # The pages show all tenants, so a policy file cannot open them to anyone else.
+            # The pages show all tenants, so they are restricted to operators regardless of the route's policy rule.
             if not is_operator:
                 raise build_forbidden_error(OPERATOR_RULE, caller)
             pages.enable_navigation(self.context, environ, match)
@@ -167,7 +171,8 @@ class TenantsApplication:
         try:
             response = route.handler(request)
         except ResourceMovedError as error:
-            # A tenant's users must not learn the new owner (T12). They cannot reach admin-only routes, such as moves.
+            # A redirect would reveal the new owner to a tenant's users. Admin-only routes, such as moves, can always
+            # redirect, because these users cannot access them.
             if route.is_public and not is_operator:
                 raise
             location = replace(match, tenant=error.owner).build_url(target.query)
@@ -189,7 +194,8 @@ class TenantsApplication:
             routes["HEAD"] = routes["GET"]
         if method not in routes:
             if match.template == f"{VERSION_PATH}/":
-                # Only a read asks for the root. Any other request was meant for a tenant, whose ID is missing (T1).
+                # The API root supports only GET and HEAD. With any other method, assume that the client meant to
+                # address a tenant, and report the missing tenant ID.
                 validate_tenant_id("")
             error = build_method_error(method, routes)
             if self.public:
@@ -209,7 +215,7 @@ class TenantsApplication:
         return caller
 
     def _get_rate_limit_key(self, caller: Caller) -> str:
-        """Return the key of the rate limit. On the public endpoint, all users of a tenant share it."""
+        """Return the caller's rate limit key. On the public endpoint, all users of a tenant share one key."""
         if not self.public:
             return caller.user_id or caller.name
         return f"tenant {caller.tenant}" if caller.tenant is not None else f"project {caller.project}"
@@ -218,14 +224,15 @@ class TenantsApplication:
         """Enforce the route's policy rule. Raises ``HTTPError`` 401 or 403."""
         if not self._is_allowed(caller, rule, match):
             if self.public:
-                # The same message whether or not the tenant exists.
+                # Use the same message whether or not the tenant exists.
                 raise http_error(403, "this token does not give access to the requested tenant")
             raise build_forbidden_error(rule, caller)
 
     def _may_read_secrets(self, caller: Caller, rule: str, match: Match) -> bool:
-        """Return whether a caller whom ``rule`` has admitted gets the response unmasked (T17)."""
-        # A policy file can admit a tenant's users to the admin endpoint too, which must not get them around the
-        # masking. So that endpoint trusts only a caller whom it would admit without being a user of the tenant.
+        """Return whether a caller who is authorized by ``rule`` may see unmasked secrets in the response."""
+        # A policy file can give a tenant's users access to the admin endpoint, but this must not bypass masking. The
+        # admin endpoint therefore skips the secrets rule only for callers whose access does not depend on belonging to
+        # the tenant.
         if not self.public and self.policy.is_allowed(rule, caller, is_owner=False, environment=match.environment):
             return True
         return self._is_allowed(caller, SECRETS_RULE, match)
@@ -235,9 +242,10 @@ class TenantsApplication:
         return self.policy.is_allowed(rule, caller, is_owner=is_owner, environment=match.environment)
 
     def _is_user_of_tenant(self, caller: Caller, tenant_id: str, rule: str) -> bool:
-        """Return whether the caller is a user of the tenant. Queries the registry only if ``rule`` needs it.
+        """Return whether the caller is a user of the tenant.
 
-        Raises ``HTTPError`` 401 for a Keystone token from the time of a purged tenant with that ID (T16).
+        The registry is queried only if ``rule`` depends on ownership. Raises ``HTTPError`` 401 if a tenant with this ID
+        was purged after the caller's Keystone token was issued.
         """
         if caller.tenant is not None:
             return caller.tenant == tenant_id
@@ -258,7 +266,7 @@ class TenantsApplication:
     def _record_usage(
         self, environ: WSGIEnvironment, match: Match | None, response: ApiResponse, request_id: str, seconds: float
     ) -> None:
-        """Count a request and log it under the tenant in its URL, even if the request was rejected (T14)."""
+        """Count a request and log it under the tenant in its URL, even if the request was rejected."""
         method = environ["REQUEST_METHOD"]
         resource = None if match is None else match.resource
         tenant = None if resource is None else resource.tenant
@@ -284,7 +292,7 @@ class TenantsApplication:
             usage.log_usage(entry)
 
     def _can_log_anonymous_request(self) -> bool:
-        """Return whether the usage log has room for another unauthenticated request (R5)."""
+        """Return whether the rate limit allows logging another unauthenticated request in the usage log."""
         try:
             self._anonymous_log_buckets.take("all")
         except HTTPError:

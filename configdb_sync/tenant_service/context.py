@@ -1,4 +1,4 @@
-"""The limits and collaborators that all requests to an endpoint share."""
+"""The limits and dependencies that are shared by all requests to an endpoint."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class ApiLimits(PageLimits):
 
 
 class SignInFlow(Protocol):
-    """How browsers sign in to the pages. ``status_page.sign_in.SignIn`` implements it."""
+    """The interface for signing in to the status page, implemented by ``status_page.sign_in.SignIn``."""
 
     def authenticate(self, environ: Environ) -> Caller:
         """Return the caller that the session cookie identifies."""
@@ -49,10 +49,10 @@ class SignInFlow(Protocol):
 
 @dataclass(frozen=True)
 class ServiceContext:
-    """The collaborators of the handlers. Only the registry is required.
+    """The dependencies of the request handlers. Only the registry is required.
 
-    Without ``history``, the endpoint has neither status routes nor pages. Without ``sign_in``, its pages need no
-    session, and are only served on loopback.
+    If ``history`` is None, the status routes and the status page are disabled. If ``sign_in`` is None, the status page
+    does not require signing in, and is served only on loopback addresses.
     """
 
     registry: Registry
@@ -67,10 +67,10 @@ class ServiceContext:
     clock: Clock = field(default_factory=SystemClock)
 
     def wake_worker(self) -> None:
-        """Ask the outbox worker to apply pending changes now."""
+        """Wake the outbox worker, which applies pending tenant changes to ConfigDB."""
         if self.worker is not None:
             self.worker.wake()
 
     def refresh_status(self, path: ResourcePath) -> bool:
-        """Update the stored status of a path. Return False if it may be stale because a driver failed."""
+        """Update a resource's stored status. Return False if a status driver failed, so the status may be stale."""
         return self.drivers is None or self.drivers.refresh(path)

@@ -1,7 +1,7 @@
-"""Handlers for a data source and its documents in ConfigDB (T2).
+"""Request handlers for a data source and its documents in ConfigDB (T2, T11, T16, T17).
 
-Documents are read by the definition ID that the registry holds for the path, so a tenant's users can only reach the
-values of their own tenant.
+The handlers look up the URL path in the tenant registry, and read documents by the ConfigDB definition ID that is
+stored there. This ensures that users can read only the data sources that their tenant owns.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ from configdb_sync.tenants.rows import Resource
 
 
 def list_nodes(request: Request[Query]) -> ApiResponse:
-    """List the nodes for which the data sources of an environment can be read."""
+    """List an environment's nodes and their ConfigDB levels."""
     context = request.context
-    # This raises unless the tenant has a share of the environment.
+    # This raises an error if the environment is not one of the tenant's environments.
     holding = context.registry.locate(request.resource).holding
     if context.documents is None:
         raise http_error(404, "this service has no ConfigDB to read nodes from")
@@ -45,7 +45,7 @@ def list_nodes(request: Request[Query]) -> ApiResponse:
         inventory = context.documents.load_inventory(holding.environment)
     except UnknownNameError as error:
         raise http_error(404, f"ConfigDB has no environment {holding.environment}") from error
-    # Names and roles are left out, because they come from a data source that another tenant may own (T16).
+    # Node names and roles are omitted, because they come from a data source that another tenant may own.
     nodes = [NodeLevel(id=node.id, level=dict(node.levels)) for node in inventory.nodes]
     return respond(NodeLevelList(nodes=nodes))
 
@@ -68,7 +68,10 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
 
 
 def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceApi, level: str) -> ApiResponse:
-    """Show a data source with its effective data at a level, or without the data (203) if ConfigDB is unavailable."""
+    """Show a data source with its effective data at a level.
+
+    If ConfigDB is unavailable, the response has status 203 and omits the data.
+    """
     tenant_id, levels = request.resource.tenant, parse_level(level)
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
@@ -77,11 +80,12 @@ def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceAp
         address = documents.resolve(build_document_address(resource, levels))
         effective_data = read_effective(address)
     except UnavailableError:
-        # Respond with the last known status. The service keeps no documents, so it never shows stale values (T2).
+        # Respond with the last known status only. The service does not cache documents, so it never shows stale values.
         headers = build_metadata_headers(tenant_id, resource, compute_row_etag(tenant_id, resource))
         return respond(EffectiveView(**data_source_fields, level=dict(levels)), 203, headers)
     view = EffectiveView(**data_source_fields, level=dict(address.levels), effective=dict(effective_data))
-    # The ETag covers only what the caller gets. With a hash of the secrets, a tenant could test guesses at them (T17).
+    # Compute the ETag from the data as it is returned, after any masking. If the ETag depended on the masked secrets, a
+    # tenant could use it to verify guessed passwords.
     etag = _compute_effective_etag(tenant_id, resource, address, effective_data)
     return respond_conditionally(
         request, etag, build_metadata_headers(tenant_id, resource, etag), lambda: encode_body(view)
@@ -89,7 +93,7 @@ def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceAp
 
 
 def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
-    """Replace the raw overrides at a level. If-Match takes the ETag of a GET at that level."""
+    """Replace the raw overrides at a level. For If-Match, use the ETag that GET returns for the same level."""
     context, path, levels = request.context, request.resource, parse_level(request.query.level)
     if context.documents is None:
         raise http_error(405, "this service has no ConfigDB to store overrides in", ("Allow", "GET, HEAD"))
@@ -100,7 +104,7 @@ def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
     address = context.documents.resolve(build_document_address(resource, levels))
 
     def check_preconditions(effective_data: Document) -> None:
-        # This raises if the data source was moved while the request waited for the environment's lock (T11).
+        # This raises if the data source was moved while the request waited for the environment's lock.
         context.registry.get_data_source(path)
         request.conditions.check(_compute_effective_etag(path.tenant, resource, address, effective_data))
 

@@ -1,4 +1,4 @@
-"""The one place where domain errors become HTTP errors."""
+"""Translate domain errors into HTTP errors for all request handlers (T12)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ NOT_FOUND_MESSAGE = "there is no resource at this URL"
 class _Translation(NamedTuple):
     """How an error class maps to HTTP.
 
-    ``message`` replaces the error's message if that might reveal another tenant's data or the service's setup.
+    ``message`` replaces the error's message where the original could reveal another tenant's data or the service's
+    configuration.
     """
 
     status: int
@@ -28,7 +29,7 @@ class _Translation(NamedTuple):
 _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     tenant_errors.TenantNotFoundError: _Translation(404),
     tenant_errors.ResourceNotFoundError: _Translation(404),
-    # Operators are redirected instead. Other callers must not learn of the new owner (T12).
+    # Operators are redirected instead. Other callers must not learn of the new owner.
     tenant_errors.ResourceMovedError: _Translation(404, NOT_FOUND_MESSAGE),
     tenant_errors.TenantDeletedError: _Translation(410),
     tenant_errors.TenantExistsError: _Translation(409),

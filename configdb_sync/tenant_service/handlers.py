@@ -1,4 +1,4 @@
-"""Handlers for tenants, their environments and data sources, moves and the audit trail (T2-T11, T15).
+"""Handlers for tenants, their environments and data sources, moves and the audit trail (T2-T11, T15, S4).
 
 Handlers let domain errors propagate; the application translates them.
 """
@@ -72,7 +72,7 @@ def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
-    """List the tenants, or those that are marked for deletion (T15)."""
+    """List the active tenants, or the tenants that are marked for deletion (T15)."""
     return respond(read_tenant_page(request))
 
 
@@ -139,7 +139,7 @@ def _check_tenant_preconditions(conditions: Preconditions, tenant: Tenant | None
 
 
 def _check_status_unchanged(body: TenantBody, tenant: Tenant | None) -> None:
-    """Reject a body that tries to change the status, which only the service sets (S4)."""
+    """Reject a body that tries to change the status, which only the service sets."""
     status, details = (None, None) if tenant is None else (format_status(tenant.status), tenant.details)
     if body.status not in (UNSET, status) or body.status_details not in (UNSET, details):
         raise http_error(400, "'status' and 'status_details' are read-only; omit them or send their current values")
@@ -174,7 +174,7 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 
 def show_environment(request: Request[ShowQuery]) -> ApiResponse:
-    """Show a tenant's share of an environment and its data sources."""
+    """Show an environment and the data sources that the tenant owns in it."""
     registry, path = request.context.registry, request.resource
     limit = request.context.limits.select_page_size(request.query.limit)
     is_fresh = refresh_status(request, request.query.fields)
@@ -209,13 +209,14 @@ def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
 
 
 def show_move_preview(request: Request[MoveQuery]) -> ApiResponse:
-    """Show the stored state that a move would affect, as JSON or XML (T10)."""
+    """Preview a move: show the affected tenants and resources, as JSON or XML (T10)."""
     registry, path, destination = request.context.registry, request.resource, request.query.dest
     environment_ids = registry.list_move_environments(path, destination)
     try:
         revisions, is_fresh = _read_revisions(request, environment_ids), True
     except ConfigDBError:
-        # The ETag then vouches for no data, so a move of any data that is conditional on it fails.
+        # The ETag is computed without data revisions in this case. A move that uses this ETag in If-Match will fail if
+        # any of the data sources contain data.
         revisions, is_fresh = {}, False
     action = representations.build_move_action(registry.preview_move(path, destination, revisions))
     if prefers_xml(request):
@@ -244,7 +245,7 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
         except MoveUnsupportedError:
             raise
         except ConfigDBSyncError as error:
-            # Even a 404 from ConfigDB says nothing about the resource that the client named.
+            # Report every ConfigDB error as an outage. A 404 here does not mean that the requested resource is missing.
             raise UnavailableError("ConfigDB did not report whether it supports moves") from error
     if request.conditions == Preconditions():
         context.registry.move(build_request_change_info(request), [request.resource], destination)
@@ -255,24 +256,28 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
 
 
 def _move_if_unchanged(request: Request[MoveQuery]) -> None:
-    """Move resources if the move action meets the request's conditions (T11)."""
+    """Move resources if the ETag of the current move preview satisfies the request's preconditions."""
     context, path, destination = request.context, request.resource, request.query.dest
 
     def check_preconditions(preview: MovePreview) -> None:
-        # The client's ETag may be that of the JSON preview or of the XML preview.
+        # The client's ETag may come from either the JSON preview or the XML preview.
         action = representations.build_move_action(preview)
         preview_bodies = encode_body(action), move_xml.render_move(action.move)
         request.conditions.check(*map(compute_body_etag, preview_bodies))
 
     environment_ids = context.registry.list_move_environments(path, destination)
-    # The data is in another database than the owners, so only the locks keep it unchanged until the move has committed.
+    # Documents and ownership are stored in separate databases, so one transaction cannot cover both. Lock the
+    # environments to keep the documents unchanged until the move is committed.
     with nullcontext() if context.documents is None else context.documents.lock_environments(environment_ids):
         revisions = _read_revisions(request, environment_ids)
         context.registry.move(build_request_change_info(request), [path], destination, check_preconditions, revisions)
 
 
 def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
-    """Return the requested page of the audit trail. Only operators see a purged tenant under a reused ID (T16)."""
+    """Return the requested page of the audit trail.
+
+    If a tenant ID was reused after a purge, only operators see the entries of the purged tenant (T16).
+    """
     limit = request.context.limits.select_page_size(request.query.limit)
     page = request.context.registry.list_audit_entries(
         request.match.tenant, request.query.marker, limit, include_purged=request.is_operator
@@ -286,7 +291,7 @@ def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 
 def show_root(request: Request[Query]) -> ApiResponse:
-    """Show where this endpoint's API is described (F11)."""
+    """Show links to this endpoint's API descriptions (F11)."""
     links = {"openapi": OPENAPI_PATH, "wadl": WADL_PATH}
     if request.is_public:
         return respond(ApiRoot(name="Tenant API", links=links))

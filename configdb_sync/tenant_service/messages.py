@@ -1,4 +1,4 @@
-"""Read request bodies and build responses for the handlers."""
+"""Read request bodies and build responses for the handlers (R7)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines,
 from configdb_sync.tenant_service.routing import Request
 
 MAX_UNEXPECTED_BODY_BYTES = 1024 * 1024
-"""How much of a body is read in order to tell the client that the route takes none."""
+"""The maximum number of bytes to read when a client sends a body to a route that does not accept a body."""
 
 
 def read_json(request: Request[Any]) -> Any:
@@ -31,7 +31,7 @@ def read_json(request: Request[Any]) -> Any:
     if requests.get_content_encoding(request.environ):
         raise http_error(415, "Content-Encoding is not supported; send the body uncompressed")
     try:
-        # msgspec's decoder would accept duplicate keys (R7).
+        # msgspec's decoder would accept duplicate keys.
         return jsonvalues.loads(content.decode("utf-8"))
     except ValueError as error:
         raise http_error(400, f"the body is not valid JSON: {requests.describe_json_error(error)}") from None
@@ -44,7 +44,10 @@ def reject_body(request: Request[Any]) -> None:
 
 
 def prefers_xml(request: Request[Any]) -> bool:
-    """Return whether the Accept header prefers XML to JSON. If both are equally welcome, the more specific wins."""
+    """Return whether the Accept header prefers XML to JSON.
+
+    If both have the same quality value, the more specific media range takes precedence.
+    """
     # Parse each entry separately, because an unbalanced quote would swallow the ones that follow it.
     entries = str(request.environ.get("HTTP_ACCEPT", "")).split(",")
     media_ranges = [media_range for entry in entries for media_range in parse_accept_header(entry)]
@@ -62,10 +65,10 @@ def encode_body(body: msgspec.Struct, fields: str | None = None) -> bytes:
 
 
 def mask_free_text(response: ApiResponse) -> None:
-    """Mask what looks like a secret in the status details and the metadata of a response about a tenant (T17).
+    """Mask likely secrets in the ``status_details`` and ``metadata`` fields of a tenant response (T17).
 
-    Nodes, status drivers and operators write these texts. They must be available while ConfigDB is down, so they are
-    not compared with the secrets that are stored there.
+    These fields contain free text from nodes, status drivers and operators. They must remain available while ConfigDB
+    is down, so secrets are detected by pattern, not by comparison with the secrets in ConfigDB.
     """
     if not response.data:
         return
@@ -90,9 +93,14 @@ def respond_conditionally(
     is_fresh: bool = True,
     content_type: str = "application/json",
 ) -> ApiResponse:
-    """Respond to a conditional GET with 200, 203 if not ``is_fresh``, or 304, and to HEAD with 204 or 304.
+    """Respond to a GET or HEAD request, honoring its If-Match and If-None-Match headers.
 
-    Raises ``HTTPError`` 412.
+    Returns:
+        A 304 response if ``etag`` matches If-None-Match. Otherwise, the status is 204 for HEAD and 200 for GET. If
+            ``is_fresh`` is false, 203 replaces 200.
+
+    Raises:
+        HTTPError: With status 412, if ``etag`` does not match If-Match.
     """
     if not request.conditions.passes_if_match(etag):
         raise http_error(412, "the resource does not match If-Match")

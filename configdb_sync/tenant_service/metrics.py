@@ -1,7 +1,7 @@
-"""Prometheus metrics of the service, summed over all worker processes (T14).
+"""Prometheus metrics of the tenant service, summed over all worker processes (T14).
 
-Only a limited number of tenants get their own label; the others share one. A tenant gets a label with its first
-successful request, so that requests for made-up tenants cannot use the labels up.
+The number of distinct ``tenant`` labels is limited. Tenants beyond the limit are counted under ``/other``. A label is
+assigned on a tenant's first successful request, so that requests for nonexistent tenants cannot exhaust the limit.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class RequestMetrics:
             "requests", "Requests by endpoint, method and status", "endpoint", "method", "status"
         )
         self._tenant_requests = _create_counter(
-            "usage_requests", "Requests by tenant and class of status", "tenant", "status"
+            "usage_requests", "Requests by tenant and HTTP status class", "tenant", "status"
         )
         self._tenant_bytes = _create_counter("usage_response_bytes", "Bytes of response bodies by tenant", "tenant")
         self._driver_failures = _create_counter(
@@ -89,7 +89,10 @@ class RequestMetrics:
         return generate_latest(registry)
 
     def _select_tenant_label(self, tenant_id: str | None, *, is_successful: bool) -> str:
-        """Return a tenant's metric label. Its first successful request reserves a separate label, if one is left."""
+        """Return a tenant's metric label.
+
+        The tenant's first successful request reserves a separate label, unless the label limit has been reached.
+        """
         if tenant_id is None:
             return NO_TENANT
         if is_successful and tenant_id not in self._labeled_tenants and len(self._labeled_tenants) < self._max_tenants:
@@ -109,7 +112,10 @@ class RequestMetrics:
 
 
 class _OutboxCollector(Collector):
-    """Reports a value that is read at scrape time. A ``Gauge`` would be stored once per worker."""
+    """Reports how many tenant changes are waiting to be applied to ConfigDB at scrape time.
+
+    A ``Gauge`` is unsuitable, because each worker would store a separate value.
+    """
 
     def __init__(self, size: int) -> None:
         self._size = size

@@ -1,4 +1,4 @@
-"""The XML form of a move action (T10)."""
+"""Render the preview of a move between tenants as XML (T10)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _FORBIDDEN_IN_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
 def render_move(move: Move) -> bytes:
-    """Return a move action as an XML document."""
+    """Return a move preview as an XML document."""
     root = ET.Element("move", {"xmlns": NAMESPACE, **_encode_attributes(dest=move.dest)})
     tenants = ET.SubElement(root, "tenants")
     for tenant in move.tenants:
@@ -38,7 +38,10 @@ def render_move(move: Move) -> bytes:
 
 
 def _encode_attributes(**values: str | int | None) -> dict[str, str]:
-    """Omit None. Percent-encode text that XML cannot contain, and flag it with a ``<name>-encoding`` attribute."""
+    """Convert values to XML attributes, omitting values that are None.
+
+    A string with characters that XML forbids is percent-encoded and flagged with a ``<name>-encoding`` attribute.
+    """
     attributes: dict[str, str] = {}
     for name, value in values.items():
         if value is None:

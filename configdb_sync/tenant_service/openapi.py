@@ -78,7 +78,7 @@ def _list_union_members(annotation: Any) -> list[Any]:
 
 
 class _Schemas:
-    """The JSON schemas of all types that some routes use, with their shared components."""
+    """The JSON schemas of all types that the given routes use, and the components that these schemas share."""
 
     def __init__(self, routes: Iterable[Route]) -> None:
         annotations = [ErrorBody, _ETagList, *_PATH_VARIABLES.values()]
@@ -88,7 +88,7 @@ class _Schemas:
         # msgspec only supports unions of tagged structs, so each alternative gets a separate schema.
         self._types = [member for annotation in annotations for member in _list_union_members(annotation)]
         self._schemas, components = msgspec.json.schema_components(self._types, ref_template=_REFERENCE)
-        # A field's default may be a tuple, which is no JSON value.
+        # Round-trip through JSON, because a field's default may be a tuple, which is not a JSON type.
         self.components: JsonObject = msgspec.json.decode(msgspec.json.encode(components))
 
     def get(self, annotation: Any) -> JsonObject:
@@ -97,9 +97,9 @@ class _Schemas:
         return schemas[0] if len(schemas) == 1 else {"anyOf": schemas}
 
     def add_partial_schema(self, annotation: Any) -> JsonObject:
-        """Register a copy of the type's first schema without required fields, and return a schema that allows both.
+        """Return a schema that accepts both a full response and a response filtered by the ``fields`` parameter.
 
-        This describes responses that the ``fields`` parameter can reduce.
+        For filtered responses, this registers a copy of the type's first schema in which all fields are optional.
         """
         schemas = [self.get(member) for member in _list_union_members(annotation)]
         full_name = schemas[0]["$ref"].removeprefix(_REFERENCE.format(name=""))
@@ -129,7 +129,7 @@ def _build_operation(route: Route, schemas: _Schemas, *, public: bool) -> JsonOb
 
 
 def _build_head_operation(get_operation: JsonObject) -> JsonObject:
-    """Return the HEAD operation for a GET operation: the same, but with 204 for success and without bodies."""
+    """Derive a HEAD operation from a GET operation. Its responses have no body, and success is status 204."""
     statuses = [204, *(status for status in map(int, get_operation["responses"]) if status >= 300)]
     return {**get_operation, "responses": {str(status): _build_response(status) for status in statuses}}
 
@@ -153,7 +153,7 @@ def _list_error_statuses(route: Route, *, public: bool) -> set[int]:
     if route.body is not None:
         statuses |= {413, 415}
     if public:
-        statuses.discard(301)  # A redirect would name another tenant.
+        statuses.discard(301)  # A redirect would reveal another tenant's ID.
         statuses.discard(303)  # This endpoint has no status page to send a browser to.
     return statuses
 

@@ -1,6 +1,7 @@
-"""Convert query strings to the routes' query types, which also generate the OpenAPI document.
+"""Convert query strings to typed query objects.
 
-The types that the use cases take are in ``tenants.parameters`` and ``operations.status.parameters``.
+The query types are also used to generate the OpenAPI document. Types that are needed outside the HTTP layer are defined
+in ``tenants.parameters`` and ``operations.status.parameters``.
 """
 
 from __future__ import annotations
@@ -35,32 +36,32 @@ ResourceMarker = Annotated[
 
 
 class ResourcePageQuery(Query, frozen=True, kw_only=True):
-    """A page of a tenant's data sources in all environments."""
+    """Query parameters for listing a tenant's data sources across all environments."""
 
     limit: Limit | None = None
     marker: ResourceMarker | None = None
 
 
 class TenantListQuery(PageQuery, frozen=True, kw_only=True):
-    """A page of the tenants, or of those that are marked for deletion."""
+    """Query parameters for listing tenants. ``recoverable`` selects the tenants that are marked for deletion."""
 
     recoverable: Literal["true", "false"] = "false"
 
 
 class LevelQuery(Query, frozen=True, kw_only=True):
-    """The level whose overrides are replaced."""
+    """The query parameter that selects the level at which overrides are replaced."""
 
     level: Level
 
 
 class MoveQuery(Query, frozen=True, kw_only=True):
-    """The destination of a move (T9)."""
+    """The query parameter that specifies the destination tenant of a move (T9)."""
 
     dest: TenantId
 
 
 class LookupFormQuery(Query, frozen=True, kw_only=True):
-    """The lookup form, which may not be filled in yet."""
+    """Query parameters of the lookup form. All are optional, because the form is initially empty."""
 
     node: Text | None = None
     key: Text | None = None

@@ -1,4 +1,4 @@
-"""The routes that each policy rule guards, and the tenant service's token-based access (T12, T16)."""
+"""List the routes that each policy rule protects, and authenticate users by tenant token (T12, T16)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from configdb_sync.tenants.tokens import derive_token
 
 
 def _iter_guarded_operations() -> Iterator[tuple[str | None, Operation]]:
-    """Yield each route of both services with each of its rules."""
+    """Yield (policy rule name, operation) pairs for all routes of the tenant API and the ConfigDB API."""
     for route in ROUTES:
         for rules in filter(None, (route.rules, route.value_rules)):
             for rule in (rules.admin, rules.public):
@@ -49,13 +49,13 @@ def list_rules() -> list[RuleDefault]:
 
 @dataclass(frozen=True)
 class TenantTokenAccess:
-    """Authenticates a tenant's users by the tenant's token. Nothing is cached, so a revocation works at once."""
+    """Authenticates users by their tenant's token. Tokens are not cached, so revocation takes effect immediately."""
 
     key: bytes = field(repr=False)
     registry: Registry
 
     def _read_token(self, tenant_id: str) -> str:
-        """Return a tenant's token, or one that nobody has if the tenant does not exist."""
+        """Return a tenant's token. If the tenant does not exist, return a dummy token that is never issued."""
         try:
             tenant = self.registry.find_tenant(validate_tenant_id(tenant_id))
         except InvalidNameError:

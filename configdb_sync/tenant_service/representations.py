@@ -45,7 +45,10 @@ _Ignored = Annotated[Any, _READ_ONLY]
 
 
 class TenantBody(Body, kw_only=True):
-    """The body of a PUT. A representation from GET may be sent back; only its metadata can be changed."""
+    """The request body for creating or updating a tenant.
+
+    A client may send back the body of a GET response, but only the metadata can be changed.
+    """
 
     metadata: Metadata = msgspec.field(default_factory=dict)
     id: Annotated[TenantId, _READ_ONLY] | UnsetType = UNSET
@@ -76,7 +79,10 @@ class DataSourceList(Body, kw_only=True):
 
 
 class EnvironmentItem(ResourceBody, kw_only=True):
-    """A tenant's share of an environment. If home is true, new data sources of the environment go to this tenant."""
+    """One of a tenant's environments.
+
+    If home is true, the environment's new data sources are assigned to the tenant.
+    """
 
     environment: Count
     home: bool
@@ -84,7 +90,7 @@ class EnvironmentItem(ResourceBody, kw_only=True):
 
 
 class EnvironmentView(EnvironmentItem, kw_only=True):
-    """A tenant's share of an environment, with the first page of its data sources."""
+    """An environment, with the first page of the data sources that the tenant owns in it."""
 
     tenant: TenantId
     resources: list[DataSourceView]
@@ -112,7 +118,7 @@ class TenantEnvironmentList(Body, kw_only=True):
 
 
 class TenantItem(ResourceBody, kw_only=True):
-    """A tenant. Only a tenant that is marked for deletion has deleted_at and recoverable_until."""
+    """A tenant. The deleted_at and recoverable_until fields are present only if it is marked for deletion."""
 
     metadata: Metadata
     updatable: bool
@@ -157,7 +163,7 @@ class AuditPage(Body, kw_only=True):
 
 
 class MoveTenant(Body, kw_only=True):
-    """The source or the destination of a move."""
+    """The source or destination tenant of a move."""
 
     id: TenantId
     status: StatusName | None
@@ -168,7 +174,8 @@ class MoveTenant(Body, kw_only=True):
 class MoveResource(Body, kw_only=True):
     """An environment or a data source that a move affects.
 
-    Only an environment has the home field. A data source that has data has a revision, which changes with that data.
+    The home field is present only for environments. The revision field is present for data sources that contain data,
+    and changes whenever the data changes.
     """
 
     id: str
@@ -178,7 +185,10 @@ class MoveResource(Body, kw_only=True):
 
 
 class MoveCounts(Body, kw_only=True):
-    """A summary that replaces the list of resources in a large move. The tag changes whenever that list would."""
+    """A summary that replaces the resource list in the preview of a large move.
+
+    The tag field changes whenever the omitted list changes.
+    """
 
     tag: str
     size: Count
@@ -188,7 +198,7 @@ class MoveCounts(Body, kw_only=True):
 
 
 class Move(Body, kw_only=True):
-    """The stored state that a move would affect."""
+    """The tenants and resources that a move would affect."""
 
     dest: TenantId
     tenants: Annotated[list[MoveTenant], Meta(min_length=2, max_length=2)]
@@ -196,7 +206,7 @@ class Move(Body, kw_only=True):
 
 
 class MoveAction(Body, kw_only=True):
-    """The representation of a move action."""
+    """The response body of a move preview."""
 
     move: Move
 
@@ -208,7 +218,7 @@ class Health(Body, kw_only=True):
 
 
 class ApiRoot(Body, kw_only=True):
-    """The name of an endpoint, and the URLs of its descriptions."""
+    """The name of an endpoint, and links to its API descriptions."""
 
     name: str
     links: dict[str, str]
@@ -249,7 +259,7 @@ def _build_environment_item(tenant_id: str, holding: EnvironmentHolding) -> Envi
 def build_environment_view(
     tenant_id: str, holding: EnvironmentHolding, page: Page[Resource], limit: int
 ) -> EnvironmentView:
-    """Return the representation of a tenant's share of an environment."""
+    """Return the response body for an environment and the data sources that the tenant owns in it."""
     data_sources = build_data_source_list(ResourcePath(tenant_id, holding.environment), page, limit)
     return EnvironmentView(
         **msgspec.structs.asdict(_build_environment_item(tenant_id, holding)),
@@ -294,14 +304,14 @@ def build_tenant_page(page: Page[Tenant], limit: int, *, recoverable: bool) -> T
 
 
 def build_audit_page(tenant_id: str | None, page: Page[AuditEntry], limit: int) -> AuditPage:
-    """Return a page of the audit trail of one tenant or of all."""
+    """Return a page of a tenant's audit trail, or of the entire audit trail if ``tenant_id`` is None."""
     url = "/audit" if tenant_id is None else f"{build_url(ResourcePath(tenant_id))}/audit"
     entries = [AuditItem(**{**vars(entry), "time": format_microseconds(entry.time)}) for entry in page.items]
     return AuditPage(entries=entries, entries_next=build_next_url(url, page.marker, limit=limit))
 
 
 def build_move_action(preview: MovePreview) -> MoveAction:
-    """Return the representation of a move action (T10)."""
+    """Return the response body for a move preview."""
     tenants = [
         MoveTenant(id=tenant.id, status=format_status(tenant.status), size=tenant.counts.size, metadata=tenant.metadata)
         for tenant in (preview.source, preview.destination)

@@ -54,7 +54,7 @@ _RESOURCE_ERRORS = (301, 404, 410)
 
 
 def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route]:
-    """Return the move action of a tenant, an environment or a data source."""
+    """Return the routes that preview and perform a move of a tenant, an environment or a data source."""
     return [
         Route(
             "GET",
@@ -87,7 +87,7 @@ def _build_status_route(
     responses: dict[int, Any],
     rules: PolicyRules = _READ_STATUS,
 ) -> Route:
-    """Return a JSON route of an environment's status."""
+    """Return a route that serves status information about an environment as JSON."""
     return Route(
         "GET", _ANY_ENVIRONMENT + subpath, handler, rules, query_type, responses, errors=(404,), is_conditional=True
     )
@@ -140,7 +140,7 @@ ROUTES = (
         responses={204: None},
         errors=(404, 409),
     ),
-    # What tenants own
+    # Tenants' environments and data sources
     Route(
         "GET",
         _TENANT + "/environments",

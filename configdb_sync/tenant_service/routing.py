@@ -1,4 +1,4 @@
-"""The route type, URL matching, and the request object that handlers receive."""
+"""The route type, URL matching, and the request object that handlers receive (T14)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Handler = Callable[["Request[Any]"], ApiResponse]
 
 @dataclass(frozen=True)
 class PolicyRules:
-    """The names of the policy rules that guard a route. If ``public`` is None, the public endpoint lacks the route."""
+    """The names of the policy rules that protect a route. If ``public`` is None, the route is admin-only."""
 
     admin: str
     public: str | None = None
@@ -40,7 +40,7 @@ class PolicyRules:
 
 @dataclass(frozen=True)
 class Route:
-    """One method of one URL, with everything that the application, the policy and the API documents need.
+    """An HTTP method and URL, with the metadata needed for dispatch, authorization and API documentation.
 
     ``path`` is an OpenAPI template with the variables ``tenantId``, ``environment``, ``dataSource``, ``run`` and
     ``node``. A GET route also serves HEAD.
@@ -50,23 +50,23 @@ class Route:
     path: str
     handler: Handler
     rules: PolicyRules | None
-    """None opens the route to everyone on both endpoints."""
+    """The policy rules that protect the route. If None, both endpoints serve it without authentication."""
     query: type[Query] = Query
     responses: Mapping[int, Any] = field(default_factory=dict)
-    """The type of the JSON body for each successful status, or None if it has none."""
+    """Maps each success status to the type of its JSON body, or to None if there is no JSON body."""
     errors: tuple[int, ...] = ()
-    """The error statuses, apart from those that follow from ``rules``, ``body`` and ``is_conditional``."""
+    """Additional error statuses. Statuses implied by ``rules``, ``body`` and ``is_conditional`` need not be listed."""
     body: Any = None
     """The type of the JSON request body."""
     requires_body: bool = False
     media_type: str | None = None
     """The media type of responses that are not JSON."""
     value_rules: PolicyRules | None = None
-    """Replaces ``rules`` when the query asks for configuration values."""
+    """The policy rules that apply instead of ``rules`` when the query requests configuration values."""
     is_conditional: bool = False
-    """Whether it takes If-Match and If-None-Match. A conditional GET responds to HEAD with 204."""
+    """Whether the route supports If-Match and If-None-Match. A conditional GET route responds to HEAD with 204."""
     is_page: bool = False
-    """Whether it serves HTML to browsers, which sign in with a cookie. The API documents omit pages."""
+    """Whether the route serves an HTML page. Pages use cookie sessions, and are omitted from OpenAPI and WADL."""
 
     @property
     def is_public(self) -> bool:
@@ -86,7 +86,7 @@ class Route:
 
 @dataclass(frozen=True)
 class Match:
-    """A URL that was matched: the routes of its path ``template``, and the values of the variables."""
+    """The result of matching a URL: the path template, its routes, and the values of the path variables."""
 
     template: str
     routes: Sequence[Route]
@@ -138,7 +138,7 @@ class Router:
         self._routes_by_template: dict[str, list[Route]] = {}
         for route in self.routes:
             self._routes_by_template.setdefault(route.path, []).append(route)
-        # The rules have no methods, so that the tenant of a request with a wrong method is still known (T14).
+        # Match on the path only, so that a request with an unsupported method is still attributed to its tenant.
         self._adapter = Map(
             [Rule(_to_werkzeug_rule(template), endpoint=template) for template in self._routes_by_template],
             converters={"environment": _EnvironmentConverter, "data_source": _DataSourceConverter},
@@ -188,9 +188,9 @@ class Request(Generic[QueryT]):
     caller: Caller
     is_public: bool
     is_operator: bool
-    """Whether the caller may learn of other tenants."""
+    """Whether the caller may see information about other tenants."""
     may_read_secrets: bool
-    """Whether the caller gets the passwords in a tenant's documents (T17)."""
+    """Whether the caller may see unmasked passwords in a tenant's documents (T17)."""
 
     @property
     def resource(self) -> ResourcePath:

@@ -1,4 +1,4 @@
-"""Run the tenant service, with checks before and after it starts listening."""
+"""Run the tenant service, with checks before and after it starts listening (T1)."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.usage import open_usage_log
 
 CreateDrivers = Callable[[Registry, LazyClient, Callable[[str], None]], DriverChain | None]
-"""Creates the status drivers. The last argument is the chain's ``on_failure``."""
+"""A factory for the chain of status drivers. Its last argument is the chain's ``on_failure`` callback."""
 
 
 @dataclass(frozen=True)
@@ -76,10 +76,10 @@ def check_listeners(service: TenantsService) -> None:
 
 
 def serve(service: TenantsService, on_ready: Callable[[list[str]], None]) -> None:
-    """Serve until SIGTERM or SIGINT.
+    """Run the tenant service until it receives SIGTERM or SIGINT.
 
-    ``on_ready`` receives the URLs once the self-check has passed. Raises ``SettingsError`` or ``StateError`` before
-    that.
+    ``on_ready`` is called with the endpoint URLs after the startup self-check has passed. Startup can fail with
+    ``SettingsError`` or ``StateError``.
     """
     check_listeners(service)
     if service.usage_log is not None:
@@ -150,7 +150,7 @@ def _create_context(service: TenantsService, metrics_directory: Path) -> Service
 
 @dataclass(frozen=True)
 class PortDispatcher:
-    """Serves both endpoints in one process. It selects by the listening port, which a client cannot forge."""
+    """Dispatches requests to the admin or public endpoint by listening port, which a client cannot forge."""
 
     public_port: int
     admin: TenantsApplication
@@ -163,7 +163,7 @@ class PortDispatcher:
 
 
 def _check_raw_target(listener: ListenAddress, transport: TransportOptions) -> None:
-    """Raise ``ConfigDBSyncError`` unless raw request targets reach the application (T1)."""
+    """Check that request URLs reach the application undecoded. Raises ``ConfigDBSyncError`` otherwise."""
     try:
         tls = transport.certificate is not None
         problem = find_proxy_problem(listener.host, listener.port, tls=tls, check_proxy=False)

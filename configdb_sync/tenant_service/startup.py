@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.admin.serve import ServiceOptions, read_public_login, read_token
+from configdb_sync.api.admin.serve import ServiceOptions, read_public_credentials, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
@@ -76,7 +76,11 @@ def run_tenant_service(
 
 
 def check_tenant_service(session: Session, options: TenantServiceOptions) -> dict[str, ListenAddress]:
-    """Raise what ``run_tenant_service`` would for invalid options. Return the addresses to listen on, by option."""
+    """Validate the service options without starting the service.
+
+    Returns the listen addresses, keyed by option name. Invalid options raise the same errors as in
+    ``run_tenant_service``.
+    """
     config = _build_service(session, options)
     service.check_listeners(config)
     with closing(session.open_registry(connections=1)) as registry:
@@ -108,7 +112,8 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
             secure=options.tls_cert is not None or options.behind_proxy,
         )
 
-    # Each worker creates these objects again. Creating them here reports invalid logins and policies before the fork.
+    # Each worker creates these objects again. Creating them here detects invalid credentials and policies before the
+    # workers are forked.
     authentication.create_admin_access()
     create_policy()
     with closing(session.open_registry(connections=1)) as registry:
@@ -138,7 +143,7 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
 
 @dataclass(frozen=True)
 class _Authentication:
-    """Creates the authentication of the two endpoints and of the status page."""
+    """Creates the authenticators for the admin endpoint, the public endpoint and the status page."""
 
     session: Session
     options: TenantServiceOptions
@@ -150,7 +155,7 @@ class _Authentication:
 
     def create_public_access(self, registry: Registry) -> Access:
         access: Access
-        cloud = read_public_login(self.session, vars(self.options))
+        cloud = read_public_credentials(self.session, vars(self.options))
         if cloud is not None:
             access = self.options.create_keystone_access(cloud, self.session, "tenants-public", self.public_bulkhead)
         else:
@@ -158,10 +163,11 @@ class _Authentication:
         return self.options.limit_invalid_tokens(access, self.session)
 
     def create_sessions(self, access: Access) -> Sessions | None:
-        """Return the sign-in for operators, or None if the pages need none."""
+        """Return the status page's session backend, or None if signing in is not required."""
         if self.options.auth == "keystone":
             environ, in_slot = self.session.environ, self.admin_bulkhead.take_slot()
-            # This key exists before the service starts. One that a worker created would look like a changed setting.
+            # Reuse the masking key, which exists before the service starts. If a worker created a new key, the key
+            # would be mistaken for a configuration change.
             cloud, secret_key = clouds.read(environ), self.session.state.read_mask_key()
             return KeystoneSessions(cloud, access, secret_key, in_slot(log_in), in_slot(partial(revoke, environ)))
         operator_access = self._create_operator_access()

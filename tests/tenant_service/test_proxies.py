@@ -91,7 +91,7 @@ MISTAKES: dict[str, dict[str, str]] = {
         ("nginx", "compressed", "compresses"),
         ("nginx", "small buffers", "two long tenant IDs"),
         ("haproxy", "path-merge-slashes", "merges slashes"),
-        ("haproxy", "path-strip-dotdot", "resolves dots"),
+        ("haproxy", "path-strip-dotdot", "resolves '..' in the path"),
         ("haproxy", "decoded", "decodes the path"),
     ],
 )
