@@ -1,4 +1,7 @@
-"""Values on a command line. Other users can see them, so they must not be secrets (YAML-20)."""
+"""Parse values that are given on the command line (YAML-20).
+
+Secrets are rejected, because other users of the machine can see a command's arguments.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ def parse_non_secret_assignment(assignment: str, secret_hint: str) -> tuple[KeyP
 
 
 def reject_secrets(key: KeyPath, value: Json, hint: str) -> None:
-    """Raise ``SettingsError`` if a value holds a secret. ``hint`` says how to pass a secret instead."""
+    """Raise ``SettingsError`` if a value contains a secret. ``hint`` explains how to pass the secret safely."""
     for path, leaf in typed.iter_leaves(value, key):
         if is_secret_path(path) and not isinstance(leaf, bool | None):
             raise SettingsError(f"{format_key(path)} is a secret, and other users can see a command line", hint=hint)

@@ -1,4 +1,7 @@
-"""``configdb-sync config``: read and write raw ConfigDB documents, with the verbs of ``fuel2 config`` (U16)."""
+"""``configdb-sync config``: read and write raw ConfigDB documents (U16).
+
+The subcommands are named after those of ``fuel2 config``.
+"""
 
 from __future__ import annotations
 
@@ -37,20 +40,24 @@ from configdb_sync.errors import SettingsError
 
 _USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for standard input"
 _MAX_VALUE_LENGTH = 60
-_KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
+_KEY_HELP = 'The key, such as a.b. Write a."b.c" if a segment contains a dot.'
 
 _key_option = click.option("--key", "-k", type=check_bare_key, metavar="KEY", help=_KEY_HELP)
-_all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
+_all_keys_option = click.option(
+    "--all-keys", "--yes", is_flag=True, help="Remove all of the data source's keys at this level."
+)
 
 
 def _add_value_options(function: F) -> F:
-    """Add the options that give a value and its type, and those that skip the checks for typing errors."""
+    """Add the options that specify a value and its type, and the flags that disable the checks for typos."""
     options = [
-        click.option("--value", "-v", metavar="TEXT", help="The value. Not for secrets: other users can see it."),
-        file_option("--value-file", text="File that contains the value; - is standard input.", allow_dash=True),
+        click.option(
+            "--value", "-v", metavar="TEXT", help="The value. Other users can see it, so use --value-file for secrets."
+        ),
+        file_option("--value-file", text="Read the value from FILE, or - for standard input.", allow_dash=True),
         click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
-        click.option("--new-key", is_flag=True, help="Accept a key that no node of the level has."),
-        click.option("--new-node", is_flag=True, help="Accept a node that has not been synced yet."),
+        click.option("--new-key", is_flag=True, help="Allow a key that does not exist on any node at this level."),
+        click.option("--new-node", is_flag=True, help="Allow a node that has not been synced yet."),
         click.option("--change-type", is_flag=True, help="Allow the value's type to change."),
     ]
     command: Any = function
@@ -71,8 +78,8 @@ def config() -> None:
 @_key_option
 @output_option(Any, formats=("text", *typed.FORMATS))
 @click.option("--show-lookup", "-s", is_flag=True, help="Show which level each key comes from.")
-@click.option("--values", is_flag=True, help="Only the values of this level.")
-@click.option("--overrides", is_flag=True, help="Only the overrides of this level.")
+@click.option("--values", is_flag=True, help="Show only the values stored at this level.")
+@click.option("--overrides", is_flag=True, help="Show only the overrides stored at this level.")
 @show_secrets_option
 def get_value(
     env: Environment,
@@ -86,17 +93,17 @@ def get_value(
     overrides: bool,
     show_secrets: bool,
 ) -> None:
-    """Print a data source, or one key of it.
+    """Print a data source, or one of its keys.
 
-    Prints values and overrides merged, as the nodes get them. The formats text and plain are the same. To see in which
-    data sources and at which levels a key is stored, use `configdb-sync find KEY --stored`.
+    By default, prints the effective data, which is the values merged with the overrides. The text and plain formats are
+    identical. To find the data sources and levels that contain a key, use `configdb-sync find KEY --stored`.
 
-    Secrets are masked, and `config set` rejects a mask. Use --show-secrets for data that you want to write back.
+    Secrets are masked, and `config set` rejects masked values. Use --show-secrets if you want to write the data back.
     """
     if data_source is None:
         raise SettingsError(
             "no data source was given",
-            hint="give --data-source, or search all of them with `configdb-sync find KEY --stored`",
+            hint="give --data-source, or search all data sources with `configdb-sync find KEY --stored`",
         )
     if show_lookup + values + overrides > 1:
         raise SettingsError("--show-lookup, --values and --overrides cannot be combined", hint="give only one of them")
@@ -135,7 +142,8 @@ def set_value(
 ) -> ExitCode:
     """Write a value at a level of the hierarchy.
 
-    Without --key, it writes the whole data source. A sync replaces a node's own values: use `override set` for those.
+    Without --key, the command writes the whole data source. A sync overwrites the values at a node's level, so use
+    `override set` to change a setting on a node.
     """
     raw_result = env.config.set(key=key, value=_read_value(key, value, value_file, type_name), **options)
     return show_raw_change(raw_result, "set", dry_run=options["dry_run"])
@@ -156,7 +164,7 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 
 @config.command("override", example="configdb-sync config override --env 1 --node 3,node-4 --set debug=true --dry-run")
 @with_sync(*CONNECTION_SETTINGS, "tenant", "wait", min_id=0)
-@data_source_option("The data source.  [default: the one that Puppet reads the key from]")
+@data_source_option("The data source.  [default: the one from which Puppet reads the key]")
 @level_option
 @selection_options
 @_key_option
@@ -176,8 +184,9 @@ def override(
 ) -> ExitCode:
     """Write a raw override.
 
-    It replaces a whole top-level key on all nodes at or below the level, and that key no longer follows Fuel. At a
-    node's level, it also blocks the rules. To change only the key that you name, use `configdb-sync override set`.
+    A raw override replaces a whole top-level key on all nodes at or below the level, so Fuel's later changes to that
+    key have no effect. A raw override at a node's level also blocks the rules for that key. To change only the key that
+    you specify, use `configdb-sync override set`.
     """
     values: list[tuple[str | KeyPath | None, Json]] = [
         parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments
@@ -192,7 +201,7 @@ def override(
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
 @with_sync(*CONNECTION_SETTINGS, "tenant", "wait", min_id=0)
-@data_source_option("The data source.  [default: the one in which the key is overridden]")
+@data_source_option("The data source.  [default: where the key is overridden]")
 @level_option
 @selection_options
 @click.option(
@@ -218,7 +227,10 @@ def remove_override(env: Environment, *, keys: tuple[str, ...], sync: bool, **op
 
 
 def _read_value(key: str | None, text: str | None, file: Path | None, type_name: str | None) -> Json:
-    """Return the value that --value or --value-file gives, converted to --type. Raises ``SettingsError``."""
+    """Read the value from ``--value`` or ``--value-file``, and convert it to the type given with ``--type``.
+
+    Raises ``SettingsError`` if the value or its type is missing or invalid.
+    """
     if text is not None and file is not None:
         raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
     if type_name is None:

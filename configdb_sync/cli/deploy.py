@@ -1,4 +1,4 @@
-"""The command ``deploy``."""
+"""The ``deploy`` command (U39)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ from configdb_sync.cli.output import (
 )
 from configdb_sync.core.deploy.execute.rollout import RolloutListener
 from configdb_sync.core.deploy.interruption import Interruption
-from configdb_sync.core.deploy.plan import Batch, HandEdit, PlannedValue, RolloutPlan, ValueKind
+from configdb_sync.core.deploy.plan import Batch, ManualEdit, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.show.plan_text import format_batch, render_rollout_plan
@@ -56,11 +56,14 @@ from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import SettingsError
 
 _MIN_WAIT_LINE_SECONDS, _MAX_WAIT_LINE_SECONDS = 4, 15
-"""The time between two lines about a wait, if there is news and if there is none."""
+"""The interval between health check progress lines. The shorter interval applies if the status has changed."""
 
 
 class ChangedKeyOutput(KeyedOutput, frozen=True):
-    """A key that has changed on a node, and the tasks that may read it. These are null without manifests."""
+    """A key that has changed on a node.
+
+    ``readers`` lists the Fuel tasks that may read the key. It is null if the Puppet manifests are not available.
+    """
 
     node: str
     key: list[str]
@@ -70,10 +73,10 @@ class ChangedKeyOutput(KeyedOutput, frozen=True):
 
 
 class ValueOutput(KeyedOutput, frozen=True):
-    """What some nodes run for a leaf or a service option, and what they will run. Secrets are masked.
+    """The current and the planned value of a key or service option on a group of nodes. Secrets are masked.
 
-    A value is null unless its kind is ``value``, or ``default`` for an option that has no line in its file. The kind
-    ``fuel`` stands for whatever Fuel's tasks will write.
+    ``before`` and ``after`` are null unless their kind is ``value`` or ``default``. The kind ``default`` means that the
+    option is not set in its configuration file. The kind ``fuel`` means that Fuel tasks will determine the value.
     """
 
     key: list[str]
@@ -85,13 +88,16 @@ class ValueOutput(KeyedOutput, frozen=True):
 
     @classmethod
     def from_value(cls, leaf: PlannedValue, node_ids: list[str]) -> Self:
-        """Convert a change that these nodes have in common."""
+        """Build the output for a value change that is the same on all the given nodes."""
         before, after = (None if shown.value is ABSENT else shown.value for shown in (leaf.before, leaf.after))
         return cls(list(leaf.key), node_ids, before, leaf.before.kind, after, leaf.after.kind)
 
 
-class HandEditOutput(KeyedOutput, frozen=True):
-    """An edit of a Hiera file. ``before`` and ``after`` are masked texts for display, or null if the key is absent."""
+class ManualEditOutput(KeyedOutput, frozen=True):
+    """A manual edit of a Hiera file.
+
+    ``before`` and ``after`` are display strings with secrets masked, or null if the key is absent.
+    """
 
     key: list[str]
     node: str
@@ -101,21 +107,24 @@ class HandEditOutput(KeyedOutput, frozen=True):
     discarded: bool
 
     @classmethod
-    def from_edit(cls, node_id: str, edit: HandEdit) -> Self:
-        """Convert an edit on a node."""
+    def from_edit(cls, node_id: str, edit: ManualEdit) -> Self:
+        """Build the output for a manual edit on one node."""
         change = edit.change
         return cls(list(change.path), node_id, edit.file, change.before, change.after, edit.is_discarded)
 
 
 class BatchOutput(Struct, frozen=True):
-    """Nodes that are deployed at once. A ``direct`` batch runs no task, and any other runs all."""
+    """A group of nodes that are deployed together.
+
+    A ``direct`` batch only writes service options. Any other batch runs all Fuel tasks on its nodes.
+    """
 
     nodes: list[str]
     direct: bool
 
 
 class FailedValueOutput(KeyedOutput, frozen=True):
-    """A value that has failed a check: where, why and when. ``label`` has the key and the masked value."""
+    """A value that failed a rollout check. ``label`` contains the key and the masked value."""
 
     key: list[str]
     label: str
@@ -125,15 +134,16 @@ class FailedValueOutput(KeyedOutput, frozen=True):
 
     @classmethod
     def from_failure(cls, failure: FailedValue) -> Self:
-        """Convert a record."""
+        """Build the output for a recorded failure."""
         return cls(list(failure.key), failure.label, list(failure.node_ids), failure.reason, failure.time)
 
 
 class RolloutPlanOutput(Struct, frozen=True):
-    """What ``deploy`` would do. The fields from ``together`` to ``left_out`` have reasons by node ID.
+    """The rollout plan, which describes the actions that ``deploy`` would take.
 
-    ``restarts`` has the daemons that restart to read changed options, by ID of the nodes that could be asked.
-    The ``interruptions`` are those of the ``warnings`` that the cloud's users may notice.
+    ``together``, ``needs_tasks`` and ``left_out`` each map a node ID to a reason. ``restarts`` maps a node ID to the
+    daemons that will restart to read changed options, and omits nodes that could not be queried. ``interruptions`` is
+    the subset of ``warnings`` that may affect cloud users.
     """
 
     environment: int
@@ -141,7 +151,7 @@ class RolloutPlanOutput(Struct, frozen=True):
     deployed_known: bool
     keys: list[ChangedKeyOutput]
     values: list[ValueOutput]
-    edits: list[HandEditOutput]
+    edits: list[ManualEditOutput]
     batches: list[BatchOutput]
     restarts: dict[str, list[str]]
     together: dict[str, str]
@@ -156,7 +166,7 @@ class RolloutPlanOutput(Struct, frozen=True):
 
     @classmethod
     def from_plan(cls, plan: RolloutPlan) -> Self:
-        """Convert a plan."""
+        """Build the output for a rollout plan."""
         return cls(
             environment=plan.environment,
             noop=plan.is_noop,
@@ -167,7 +177,9 @@ class RolloutPlanOutput(Struct, frozen=True):
                 for key in keys
             ],
             values=list(starmap(ValueOutput.from_value, group_values(plan))),
-            edits=[HandEditOutput.from_edit(node_id, edit) for node_id, edits in plan.edits.items() for edit in edits],
+            edits=[
+                ManualEditOutput.from_edit(node_id, edit) for node_id, edits in plan.edits.items() for edit in edits
+            ],
             batches=[BatchOutput(batch.node_ids, batch.is_direct) for batch in plan.batches],
             restarts={node_id: list(daemons) for node_id, daemons in plan.restarts.items()},
             together=dict(plan.together_reasons),
@@ -183,10 +195,11 @@ class RolloutPlanOutput(Struct, frozen=True):
 
 
 class RolloutReportOutput(Struct, frozen=True):
-    """What ``deploy`` did. ``syncs`` are run IDs.
+    """The result of ``deploy``.
 
-    Each planned node is ``deployed``, ``rolled_back``, ``not_started``, or has keys that are ``undeployed`` although
-    its batch began. The changes of the ``unfinished_keys`` have not failed, but are blocked until a rollout succeeds.
+    Each planned node appears in ``deployed``, ``rolled_back``, ``not_started`` or ``undeployed``. A node is in
+    ``undeployed`` if its batch started but some of its keys were not deployed. ``unfinished_keys`` lists keys whose
+    changes did not fail, but are blocked until a rollout succeeds. ``syncs`` contains sync run IDs.
     """
 
     exit_code: int
@@ -209,7 +222,7 @@ class RolloutReportOutput(Struct, frozen=True):
 
     @classmethod
     def from_report(cls, report: RolloutReport) -> Self:
-        """Convert a report."""
+        """Build the output for a rollout report."""
         return cls(
             exit_code=int(report.exit_code),
             declined=report.is_declined,
@@ -232,7 +245,7 @@ class RolloutReportOutput(Struct, frozen=True):
 
 
 class _ProgressPrinter(RolloutListener):
-    """Shows progress on standard error: a bar on a terminal, and otherwise a line for each quarter."""
+    """Shows rollout progress on standard error: a bar on a terminal, otherwise one line per 25 percent."""
 
     def __init__(self) -> None:
         self._running_id: int | None = None
@@ -249,12 +262,12 @@ class _ProgressPrinter(RolloutListener):
         show_notes([f"Batch {number} of {count}: {format_batch(batch)}"])
 
     def on_rollback(self, batch: Batch) -> None:
-        show_notes([f"Putting the old lines back on {format_node_ids(batch.node_ids)}"])
+        show_notes([f"Restoring the previous options on {format_node_ids(batch.node_ids)}"])
 
     def on_health_wait(self, wait: HealthWait) -> None:
-        if self._last_wait and wait.seconds:  # Otherwise a new wait has begun.
-            has_news = _describe_awaited(wait) != _describe_awaited(self._last_wait)
-            pause = _MIN_WAIT_LINE_SECONDS if has_news else _MAX_WAIT_LINE_SECONDS
+        if self._last_wait and wait.seconds:  # The first update of each wait is always printed.
+            has_changed = _describe_awaited(wait) != _describe_awaited(self._last_wait)
+            pause = _MIN_WAIT_LINE_SECONDS if has_changed else _MAX_WAIT_LINE_SECONDS
             if wait.seconds < self._last_wait.seconds + pause:
                 return
         self._last_wait = wait
@@ -263,7 +276,7 @@ class _ProgressPrinter(RolloutListener):
 
     def on_progress(self, transaction: TransactionResult) -> None:
         if transaction.is_resumed and self._running_id != transaction.id:
-            show_notes([f"Following transaction {transaction.id}, which an earlier call started"])
+            show_notes([f"Following transaction {transaction.id}, which an earlier rollout started"])
         self._running_id = transaction.id if transaction.is_running else None
         if not transaction.is_running:
             self.close()
@@ -277,13 +290,13 @@ class _ProgressPrinter(RolloutListener):
             show_notes([format_progress(transaction)])
 
     def close(self) -> None:
-        """Remove the bar, so that other output and questions are not drawn over."""
+        """Remove the progress bar, so that it does not overwrite other output or prompts."""
         self._exit_stack.close()
         self._bar = None
 
 
 def _describe_awaited(wait: HealthWait) -> str:
-    """Return what is amiss in a wait or, if nothing is, what only needs more time."""
+    """Describe the problems that a health check has seen, or the services it is observing if there are no problems."""
     parts = [f"no reply from {format_node_ids(wait.silent_ids)}"] if wait.silent_ids else []
     if wait.restarted:
         parts.append(f"{format_names(sorted(wait.restarted))} started again")
@@ -293,16 +306,17 @@ def _describe_awaited(wait: HealthWait) -> str:
 
 
 class _SignalHandler:
-    """Turns signals into an ``Interruption`` (U39).
+    """Converts signals into a request to stop the rollout safely.
 
-    Only a second Ctrl-C ends the process, because a closing terminal and ``timeout`` send their signals twice. After a
-    hangup, nobody would read that a value is unchecked, so the batch goes on to its verdict.
+    Only a second Ctrl-C terminates the process. Other repeated signals do not, because a closing terminal and the
+    ``timeout`` command both send their signal twice. After SIGHUP, the current batch is finished and checked, because
+    nobody would see a warning about an unchecked value.
     """
 
     def __init__(self) -> None:
         self.interruption = Interruption()
         self._has_had_ctrl_c = False
-        # A signal stays ignored under nohup, and only the main thread can handle any.
+        # Signals that are ignored, as under nohup, must remain ignored. Only the main thread can install handlers.
         is_main_thread = threading.current_thread() is threading.main_thread()
         self._previous_handlers = {
             number: handler
@@ -311,12 +325,12 @@ class _SignalHandler:
         }
 
     def install(self) -> None:
-        """Begin to handle the signals."""
+        """Install the signal handlers."""
         for number in self._previous_handlers:
             signal.signal(number, self._handle)
 
     def uninstall(self) -> None:
-        """Give the signals their previous effect."""
+        """Restore the previous signal handlers."""
         for number, handler in self._previous_handlers.items():
             signal.signal(number, handler)
 
@@ -327,10 +341,10 @@ class _SignalHandler:
         self._has_had_ctrl_c |= is_ctrl_c
         cause = "Ctrl-C" if is_ctrl_c else signal.Signals(number).name
         self.interruption.request(cause, roll_back=number != signal.SIGHUP)
-        advice = " Press Ctrl-C again to leave it unchecked." if is_ctrl_c else ""
+        advice = " Press Ctrl-C again to exit without checking it." if is_ctrl_c else ""
         # The signal may have come in the middle of a write to sys.stderr, which is not reentrant.
         with suppress(OSError):
-            os.write(2, f"\nStopping. A batch that has begun is finished or rolled back first.{advice}\n".encode())
+            os.write(2, f"\nStopping. The current batch will be finished or rolled back first.{advice}\n".encode())
 
 
 @command(
@@ -340,8 +354,8 @@ class _SignalHandler:
 )
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
-@click.option("--redeploy", is_flag=True, help="Run all tasks, even to set a service option.")
-@click.option("--retry", is_flag=True, help="Try a failed change again, although it is unchanged.")
+@click.option("--redeploy", is_flag=True, help="Run all tasks even if only service options changed.")
+@click.option("--retry", is_flag=True, help="Deploy a change again even though it failed before.")
 @click.option(
     "--batch",
     metavar="SIZE",
@@ -354,15 +368,15 @@ class _SignalHandler:
     multiple=True,
     metavar="ROLES",
     callback=split_names,
-    help="Deploy these clusters at once, such as controller.",
+    help="Deploy a whole cluster (e.g. controller) in one batch.",
 )
-@click.option("--check", metavar="COMMAND", help="Run this after each batch, and stop if it fails.")
-@click.option("--health-timeout", metavar="DURATION", help="Give slow services more than 150 s, such as 10m.")
-@click.option("--allow-degraded", is_flag=True, help="Go on although a cluster has a weak member.")
-@click.option("--allow-agent-restart", is_flag=True, help="Restart L3 and DHCP agents. That loses traffic.")
-@click.option("--allow-saved-changes", is_flag=True, help="Run tasks although Fuel has undeployed changes.")
+@click.option("--check", metavar="COMMAND", help="Run COMMAND after each batch, and stop if it fails.")
+@click.option("--health-timeout", metavar="DURATION", help="Time to wait for services, e.g. 10m (min. 150s).")
+@click.option("--allow-degraded", is_flag=True, help="Continue even if a cluster is degraded.")
+@click.option("--allow-agent-restart", is_flag=True, help="Allow L3/DHCP agent restarts, which drop traffic.")
+@click.option("--allow-saved-changes", is_flag=True, help="Run tasks even if Fuel has undeployed changes.")
 @click.option(
-    "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are meant to stop."
+    "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are expected to stop."
 )
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
 @click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not on Fuel 9.0.")
@@ -390,11 +404,10 @@ def deploy(
 ) -> ExitCode:
     """Redeploy the nodes whose overrides have changed.
 
-    Shows the plan and asks. Then deploys one controller at a time, a canary of each other role, and the rest in
-    batches. Service options need no task of Fuel. Services may restart. Stops if a task or a health check
-    fails. Until the rollout succeeds, only the nodes of a started batch get the change, even through Fuel.
-
-    Ctrl-C rolls back or finishes the present batch. Exits with 3 if a key stays undeployed.
+    Shows the plan and asks for confirmation. Then deploys one controller at a time, one canary node per other role, and
+    the rest in batches. Service options are written without Fuel tasks. Services may restart. Stops if a task or a
+    health check fails. Until the rollout succeeds, the change is blocked on nodes whose batch has not started, even if
+    Fuel deploys them. Ctrl-C rolls back or finishes the current batch. Exits with 3 if a key remains undeployed.
     """
     if yes and dry_run:
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
@@ -410,15 +423,16 @@ def deploy(
         return ExitCode.OK
 
     def confirm(plan: RolloutPlan) -> bool:
-        # The question must not appear without the plan, even if standard output is redirected.
+        # The prompt must always appear together with the plan, even if standard output is redirected.
         show_escaped_lines(render_rollout_plan(plan), err=not (is_text and yes))
         if yes:
             return True
-        signals.uninstall()  # No batch is open, and a question cannot notice a request to stop.
+        signals.uninstall()  # No batch is in progress, and the prompt does not check for stop requests.
         try:
             return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=False)
         except click.Abort:
-            # Ctrl-C and Ctrl-D mean no. An interrupted batch may just have been finished, which the report must show.
+            # Treat Ctrl-C and Ctrl-D as "no" instead of aborting. This run may have just finished a previously
+            # interrupted batch, so the report must still be shown.
             click.echo(err=True)
             return False
         finally:

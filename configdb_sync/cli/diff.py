@@ -40,7 +40,7 @@ _MAX_VALUE_LENGTH = 60
 
 
 class ValueOnNodes(msgspec.Struct):
-    """A masked value and the nodes that have it. The value is omitted for nodes that lack the key."""
+    """A value, with secrets masked, and the nodes that have it. ``value`` is omitted if the nodes lack the key."""
 
     environment: int
     nodes: tuple[str, ...]
@@ -48,7 +48,7 @@ class ValueOnNodes(msgspec.Struct):
 
 
 class KeyDifference(KeyedOutput, frozen=True):
-    """The values of one key."""
+    """A compared key, with the nodes grouped by their value for the key."""
 
     data_source: str
     key: KeyPath
@@ -100,7 +100,7 @@ def _parse_environment_ids(
     multiple=True,
     callback=_parse_environment_ids,
     metavar="N[,M]",
-    help="The environment, or two to compare.  [default: the setting env, else the only environment]",
+    help="The environment ID, or two IDs to compare.  [default: the env setting, or the only environment]",
 )
 @selection_options
 @click.option("--key", "-k", type=check_bare_key, metavar="KEY", help="Compare only this key.")
@@ -108,9 +108,9 @@ def _parse_environment_ids(
 @data_source_option("Compare two versions of this data source.")
 @level_option
 @click.option("--values", is_flag=True, help="With --data-source: compare its values instead of its overrides.")
-@click.option("--old", type=int, metavar="VERSION", help="The older version.  [default: the one before --new]")
+@click.option("--old", type=int, metavar="VERSION", help="The older version.  [default: the version before --new]")
 @click.option("--new", metavar="VERSION", help="The newer version.  [default: the newest]")
-@click.option("--exit-code", is_flag=True, help="Exit with 10 if there is a difference.")
+@click.option("--exit-code", is_flag=True, help="Exit with status 10 if there is a difference.")
 @show_secrets_option
 @table_options(ComparisonOutput | VersionDiffOutput, _DIFFERENCES, VERSION_DIFF_TABLE)
 def diff(
@@ -134,19 +134,19 @@ def diff(
 
     \b
     diff                          all nodes of an environment
-    diff --node 1,2               some nodes
+    diff --node 1,2               the selected nodes
     diff --key debug              one key on all nodes
     diff --env 1,2                the values that occur in two environments
     diff -r NAME --level nodes=2  two versions of a document
 
-    Nodes are grouped by value, the smallest group first. If many keys differ, only a summary is printed; use --key or
+    Nodes are grouped by value, smallest group first. If many keys differ, only a summary is printed. Use --key or
     --details to see their values.
     """
     if data_source is None:
         _reject_given_options(
             {"--level": level, "--values": values, "--old": old, "--new": new},
             "applies only to the versions of a document",
-            hint="name the document with --data-source",
+            hint="select the document with --data-source",
         )
     else:
         _reject_given_options(
@@ -175,7 +175,7 @@ def diff(
 
 
 def _reject_given_options(options: Mapping[str, object], problem: str, *, hint: str) -> None:
-    """Raise ``SettingsError`` for the first of the options that was given."""
+    """Raise ``SettingsError`` if the user passed any of ``options``, which maps flags to their values."""
     for flag, value in options.items():
         if value is not None and value is not False:
             raise SettingsError(f"{flag} {problem}", hint=hint)
@@ -197,7 +197,7 @@ def _show_comparison(comparison: Comparison, output: TableOutput, *, details: bo
 
 
 def _build_key_difference(differences: Sequence[Difference], environment_ids: Sequence[int]) -> KeyDifference:
-    """Merge the differences of one key, one for each environment, into one row."""
+    """Combine the per-environment results for a key into a single ``KeyDifference``."""
     groups = [
         ValueOnNodes(environment_id, group.nodes, msgspec.UNSET if group.value is ABSENT else group.value)
         for environment_id, difference in zip(environment_ids, differences, strict=True)
@@ -207,8 +207,8 @@ def _build_key_difference(differences: Sequence[Difference], environment_ids: Se
 
 
 def _format_comparison(comparison: Comparison, differences: Sequence[KeyDifference], *, details: bool) -> Iterator[str]:
-    """Yield the lines of a comparison: its totals, then each difference, or a summary table if there are many."""
-    # One key of one environment cannot be narrowed down any further, so it is never summarized.
+    """Format a comparison as totals followed by the differences, which are summarized if there are many."""
+    # Never summarize a single key in a single environment, because the user cannot narrow that query any further.
     is_single_key = comparison.key is not None and len(comparison.environment_ids) == 1
     if not is_single_key:
         yield from _format_totals(comparison)

@@ -1,4 +1,8 @@
-"""Print the results of ``plan`` and ``sync``, end a hung run in time, and act as a stage (U14, F5)."""
+"""Run a sync from the command line, and print plans and reports (U14, F5).
+
+This module also terminates a sync that hangs, and produces the log and exit code that Fuel expects when the sync runs
+as a deployment stage.
+"""
 
 from __future__ import annotations
 
@@ -91,10 +95,10 @@ def _render_lines(result: Plan | Report, output_format: str, *, brief: bool) -> 
 
 @dataclass
 class StageTask:
-    """The stage that runs the command, as a task of Fuel's. ``policy`` is replaced once the settings are read.
+    """Handles the log and exit code of a command that runs as a stage of a Fuel deployment.
 
-    However the run ends, the last line of the log tells the operator what to do, and the exit code tells Fuel whether
-    to continue.
+    Regardless of the outcome, the last log line tells the operator what to do, and the exit code determines whether
+    Fuel continues. ``policy`` is the default failure policy until the settings have been loaded.
     """
 
     stage: Stage
@@ -119,7 +123,7 @@ class StageTask:
         return result.exit_code
 
     def _log_error_and_get_exit_code(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
-        """Print an error as the task's log. Return the exit code that the failure policy gives it."""
+        """Print an error to the Fuel task's log, and return the exit code that the failure policy requires."""
         replace_parameter_names_in_error(error)
         result = apply_policy_to_error(error, exit_code, self.stage, self.policy)
         click.echo(add_options_to_suggestions("\n".join(format_stage_error(error, result))))
@@ -127,11 +131,11 @@ class StageTask:
 
 
 def _build_internal_error(error: Exception) -> ConfigDBSyncError:
-    """Return an error that names the type and location of an unexpected exception, but not its message."""
+    """Build an error that reports an unexpected exception's type and location, but omits its message."""
     frame = traceback.extract_tb(error.__traceback__)[-1]
     return ConfigDBSyncError(
         f"internal error: {type(error).__name__} in {Path(frame.filename).name}, line {frame.lineno}",
-        hint="run the same command without --stage to see the details, and report them",
+        hint="run the same command without --stage to see the details, and report the bug",
     )
 
 
@@ -147,9 +151,10 @@ def sync(
     within: Collection[str] | None = None,
     digest: str | None = None,
 ) -> ExitCode:
-    """Sync under a watchdog, and print the report or the stage's log.
+    """Run a sync with a watchdog timer, and print the report or, for a stage, the task log.
 
-    The run has the same ID as the command's log lines, so a command can call this only once.
+    The sync uses the session's run ID, which also appears in the log lines. A command must therefore call this function
+    only once.
     """
     if task is not None:
         task.policy = frozenset(map(FailureKind, env.session.settings.failure_policy))
@@ -191,10 +196,11 @@ def sync(
 
 
 class Watchdog:
-    """Ends the process if the enclosed block hangs. A run is safe to kill at any time, but must print its report.
+    """A context manager that terminates the process if the enclosed code hangs.
 
-    After ``seconds`` (never, if None), another thread calls ``on_timeout`` and then ``cleanup``, and exits with the
-    code that ``on_timeout`` returned. ``cleanup`` gets only a limited time, because it may hang too.
+    A sync can safely be killed at any time, but it must still print its report. After ``seconds``, a background thread
+    therefore calls ``on_timeout`` and ``cleanup``, and then exits with the code that ``on_timeout`` returned.
+    ``cleanup`` has a time limit, because it may also hang. If ``seconds`` is None, the watchdog is disabled.
     """
 
     def __init__(self, seconds: float | None, on_timeout: Callable[[], int], cleanup: Callable[[], None]) -> None:
@@ -215,7 +221,7 @@ class Watchdog:
             self._finished.set()
 
     def _exit_on_timeout(self) -> None:
-        """Wait for the block to finish. If it does not in time, call ``on_timeout`` and ``cleanup``, then exit."""
+        """Wait for the ``with`` block to finish. On a timeout, run the callbacks and terminate the process."""
         if self._finished.wait(self._seconds):
             return
         with self._exit_lock:

@@ -1,6 +1,6 @@
-"""Turn a command line that cannot be parsed into the one that was probably meant (U26).
+"""Suggest a corrected command after a usage error (U26).
 
-A guess is only printed, never run. The tables hold what cannot be derived from the commands themselves.
+Suggestions are only printed, never run. The tables list mistakes that cannot be derived from the command definitions.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _SYNONYMS = {
     "config": {"config del": "rm remove delete unset", "config get": "show", "find --stored": "list ls"},
     "tenant": {"tenant list": "ls", "tenant create": "add new", "tenant delete": "rm remove", "tenant set": "update"},
 }
-"""For each group, the commands that users look for in it, with the words that they try."""
+"""For each command group, maps a real command to the names that users often type instead."""
 
 _SUBCOMMAND_NAMES = """
     add-key adopt api apply audit backup check clear configdb convert create create-key del delete drop-key dump
@@ -58,7 +58,7 @@ _SUBCOMMAND_NAMES = """
     recover register remove repair replace restore rm-override services set show status status-page tenants token undo
     unset usage
 """
-"""Only for these words are all commands imported and searched, which takes a second. A test keeps the list complete."""
+"""All subcommand names, so that other words do not trigger a slow import of every command. A test checks the list."""
 
 _FLAG_SYNONYMS = {
     "--format json": "--json",
@@ -79,12 +79,12 @@ _FLAG_SYNONYMS = {
     "--replace": "--force",
     "--remove-overrides": "--force",
 }
-"""Options, with those that users try instead. The first that the command has is used."""
+"""Maps a real option to the flags that users often type instead. The first match that the command supports is used."""
 
 _NEEDLESS_FLAGS = ("--all", "--yes", "-y", "--once")
-"""A command that lacks one of these does what it asks for anyway."""
+"""Flags that can be dropped if a command does not support them, because they describe its default behavior."""
 _HARMLESS_FLAGS = "--env --node --role --level --key -k --data-source -r --type -t --format -f --for --until --reason"
-"""The options whose values may be repeated after a secret key."""
+"""Options whose values are safe to print, even if they follow a secret key on the command line."""
 _FOLLOW_UPS = {"--sync": "sync", "--deploy": "deploy"}
 _DEFAULT_OPERANDS = {"ID": "last", "PATTERN": "*"}
 _FLAGS_FOR_OPERANDS = ("--key", "-k", "--node", "--file", "-f", "--output", "-o", "--name", "--id", "--tenant")
@@ -100,20 +100,20 @@ _FLAGS_BY_COMMAND = {
     "status": "--env",
     "watch": "--env",
 }
-"""The option that an extra argument stands for, unless it is a node or a directory of nodes."""
+"""For each command, the option to suggest for an extra argument. Node names and directories are handled separately."""
 _NEEDED_FLAGS = {"lookup": ["--node", "--role"], "config get": ["--data-source"]}
-"""The commands that need one of these options, although the parser does not."""
+"""Commands that require one of the listed options, although the parser treats them all as optional."""
 _SPECIAL_CASES = {
     ("sync", "--dry-run"): "plan",
     ("override unset", "--all"): "override clear",
     ("status", "--node"): "node show",
     ("lookup", "--all"): "diff",
 }
-"""The command that does what another was expected to do with an option."""
+"""Maps a command and an unsupported option to the equivalent command, such as ``sync --dry-run`` to ``plan``."""
 _EXPLANATIONS = {
     "uninstall": (
-        "Begin by removing the overrides; `configdb-sync override clear --dry-run` shows them. The other steps, among"
-        ' them deleting the state with its passwords, are under "Uninstall" in the installation guide.'
+        "Begin by removing the overrides; `configdb-sync override clear --dry-run` shows them. For the other steps,"
+        ' such as deleting the state directory and its passwords, see "Uninstall" in the installation guide.'
     ),
     "(admin )?encrypt(ion (enable|on|init|setup))?( --.*)?$": (
         "Begin with `configdb-sync admin encryption create-key FILE`, which prints the next steps."
@@ -121,30 +121,30 @@ _EXPLANATIONS = {
     "(get|list|show) nodes?$": "`configdb-sync node list` lists the nodes.",
     "override set .*-f [^ ]*[./]": "To set the overrides in a file, run `configdb-sync override apply FILE`.",
     "override (unset|rm|remove|delete) .*-f [^ ]*[./]": (
-        "Take the entries out of the file, and run `configdb-sync override apply FILE --prune`."
+        "Remove the entries from the file, and run `configdb-sync override apply FILE --prune`."
     ),
     "serve tenants .*--listen": "Give --public HOST:PORT for the tenants, or --admin HOST:PORT for administrators.",
     "(diff|find|lookup|plan|status|watch|override list|node show) .*--since": (
         "`configdb-sync history list --since 1d` lists the recent changes and syncs, and"
-        " `configdb-sync history show ID` shows what one of them has changed."
+        " `configdb-sync history show ID` shows the details of an entry."
     ),
     "status .*--(nodes|all|verbose|details)": (
         "`configdb-sync watch` checks each node, `configdb-sync node list` lists them, and"
-        " `configdb-sync node show NODE` shows one."
+        " `configdb-sync node show NODE` shows a single node."
     ),
     "override (extend|renew|prolong)": (
         "Setting a rule again replaces its expiry: `configdb-sync override set KEY=VALUE --role ROLE --for 1d`."
     ),
     "history (?!undo).*--(key|author|user|role|node)": (
         "There is no such filter, so search the output of `configdb-sync history list` with grep."
-        " `configdb-sync override list --details` shows who set each present override."
+        " `configdb-sync override list --details` shows who set each current override."
     ),
     "tenant (assign|transfer|give|mv|move [^ ]+( --env [^ ]+)?$|move --env [^ ]+ [^ ]+$)": (
-        "Name the present owner first, which is admin unless you chose another:"
+        "Specify the current owner (admin by default), followed by the destination tenant:"
         " `configdb-sync tenant move admin DESTINATION --env N`."
     ),
 }
-"""What to say if no single command does what was meant, by a regular expression for the start of the line."""
+"""Advice for mistakes that no single command corrects. Each key is a regex for the start of the command line."""
 _FILE_NAME = re.compile(r"[./]|^-$")
 _EXTRA_ARGUMENTS = re.compile(r"^(Got unexpected extra arguments?) \(.*\)$", re.DOTALL)
 _MAX_GUESSES = 3
@@ -153,7 +153,7 @@ _MIN_FLAG_SIMILARITY = 0.8
 
 @dataclass(frozen=True)
 class _Line:
-    """A command line. Each of ``options`` is a flag, followed by its value if it has one."""
+    """A parsed command line. Each item in ``options`` is either ``(flag,)`` or ``(flag, value)``."""
 
     path: tuple[str, ...]
     operands: list[str] = field(default_factory=list)
@@ -166,7 +166,7 @@ class _Line:
 
 
 def format_advice(root: click.Group, arguments: Sequence[str], error: click.UsageError) -> list[str]:
-    """Return the sentences to print after a usage error: corrected commands, or else how the command is used.
+    """Return the sentences to print after a usage error: either corrected commands or a usage summary.
 
     Values that may be secret are replaced with VALUE.
     """
@@ -182,7 +182,7 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
         path, _ = next(_guess_commands(root, (), words[1:]), (tuple(words[1:2]), []))
         return [f"Did you mean `{_join([*path[: len(words) - 1], f'--{words[0]}'])}`?"]
     commands = list(_guess_commands(root, (), words))
-    # A repair reorders the words, after which a secret no longer follows its key.
+    # Hide secrets first. They are recognized by their position after a key, and a repair reorders the words.
     placeholders = {word: "VALUE" for _, rest in commands for word in _find_values_of_secret_keys(rest)}
     words = [placeholders.get(word, word) for word in words]
     lines = (_repair(root, path, [placeholders.get(word, word) for word in rest]) for path, rest in commands)
@@ -194,7 +194,7 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
 
 
 def hide_extra_arguments(message: str, arguments: Sequence[str]) -> str:
-    """Return the parser's message without the arguments that it repeats, if one of them may be a secret."""
+    """Remove the unexpected arguments from click's error message if any argument may be a secret."""
     has_secret = any(map(is_secret_name, arguments)) or _hide_secrets(arguments) != list(arguments)
     return _EXTRA_ARGUMENTS.sub(r"\1.", message) if has_secret else message
 
@@ -210,7 +210,7 @@ def _describe_command(command: click.Command) -> list[str]:
 
 
 def _differs(line: _Line, words: Sequence[str]) -> bool:
-    """Return whether a line is more than the typed words in another order. If not, a value in it was refused."""
+    """Return whether a suggestion differs from the user's input in more than the order of its arguments."""
     typed_words = [part for word in words for part in _split_flag(word)]
     return tuple(typed_words[: len(line.path)]) != line.path or sorted(typed_words) != sorted(line.words)
 
@@ -229,19 +229,19 @@ def _list_subcommands(root: click.Group, path: Sequence[str]) -> list[str]:
     return command.list_commands(click.Context(command)) if isinstance(command, click.Group) else []
 
 
-def _find_namesakes(root: click.Group, path: tuple[str, ...], name: str) -> Iterator[tuple[str, ...]]:
+def _find_commands_named(root: click.Group, path: tuple[str, ...], name: str) -> Iterator[tuple[str, ...]]:
     """Yield the paths of the commands with this name below ``path``. At the top level, this imports them all."""
     children = _list_subcommands(root, path)
     if name in children:
         yield (*path, name)
     for child in children:
-        yield from _find_namesakes(root, (*path, child), name)
+        yield from _find_commands_named(root, (*path, child), name)
 
 
 def _guess_commands(
     root: click.Group, path: tuple[str, ...], words: list[str]
 ) -> Iterator[tuple[tuple[str, ...], list[str]]]:
-    """Yield the path of each command that may be meant, with the words that are left for it."""
+    """Yield ``(command path, remaining arguments)`` for each command that the user may have meant."""
     names = _list_subcommands(root, path)
     if not names:
         yield path, words
@@ -259,7 +259,7 @@ def _guess_commands(
 def _guess_subcommands(
     root: click.Group, path: tuple[str, ...], words: list[str]
 ) -> list[tuple[tuple[str, ...], list[str]]]:
-    """Return what the first word may stand for in a group, according to the first rule that knows it."""
+    """Return the commands that the first word may refer to, using the first heuristic that matches."""
     name, *rest = words
     names = _list_subcommands(root, path)
     if name in names:
@@ -269,13 +269,13 @@ def _guess_subcommands(
             target_path, separator, flag = target.partition(" --")
             return [(tuple(target_path.split()), [*rest, *([f"--{flag}"] if separator else [])])]
     if name in _SUBCOMMAND_NAMES.split() or name in _list_subcommands(root, ()):
-        namesakes = [*_find_namesakes(root, path, name)] or [*_find_namesakes(root, (), name)]
-        return [(namesake, rest) for namesake in namesakes]
+        matches = [*_find_commands_named(root, path, name)] or [*_find_commands_named(root, (), name)]
+        return [(match, rest) for match in matches]
     if "=" in name and path in {(), ("override",)}:
         return [(("override", "set"), words)]
     if similar_name := next(iter(find_similar_names(name, names, 0.7)), None):
         return [((*path, similar_name), rest)]
-    # Before another operand, the word is a verb that we do not know, and not something to show.
+    # If another operand follows, the word is probably an unknown subcommand rather than an argument for `show`.
     is_alone = not rest or rest[0].startswith("-")
     return [((*path, "show"), words)] if "show" in names and is_alone else []
 
@@ -289,7 +289,7 @@ def _split_flag(word: str) -> list[str]:
 
 
 def _repair(root: click.Group, path: tuple[str, ...], words: Sequence[str]) -> _Line | None:
-    """Return a line that the command can parse, or None if there is no obvious one."""
+    """Return a corrected command line, or None if there is no obvious correction."""
     if not {"--help", "-h"}.isdisjoint(words):
         return _Line(path, options=[("--help",)])
     for (name, flag), target in _SPECIAL_CASES.items():
@@ -325,12 +325,12 @@ def _repair_options(command: click.Command, path: tuple[str, ...], words: Sequen
 
 
 def _is_file_option(flag: str, value: str) -> bool:
-    """Return whether -f or -o is used for a file, as in other tools, and not for a format."""
+    """Return whether the user passed a file name to ``-f`` or ``-o``, which expect an output format."""
     return flag in {"-f", "-o"} and bool(_FILE_NAME.search(value))
 
 
 def _guess_flag(flag: str, options: dict[str, click.Option]) -> list[str]:
-    """Return the words to use instead of an unknown flag, or none."""
+    """Return the replacement for an unknown flag, or an empty list if no option is similar."""
     for replacement, synonyms in _FLAG_SYNONYMS.items():
         if flag in synonyms.split() and replacement.split()[0] in options:
             return replacement.split()
@@ -344,7 +344,7 @@ def _guess_flag(flag: str, options: dict[str, click.Option]) -> list[str]:
 
 
 def _repair_operands(command: click.Command, line: _Line) -> _Line | None:
-    """Make options of the operands that the command does not take, and add placeholders for what it lacks."""
+    """Convert extra operands to options, and add placeholders for missing arguments and options."""
     options = _get_options(command)
     arguments = [parameter for parameter in command.params if isinstance(parameter, click.Argument)]
     operands, new_options = list(line.operands), list(line.options)
@@ -421,7 +421,7 @@ def _find_values_of_secret_keys(words: Sequence[str]) -> Iterator[str]:
 
 
 def _hide_secrets(words: Sequence[str]) -> list[str]:
-    """Return printable words, with VALUE for each that may be a secret. The error may end up in a log."""
+    """Escape the words and replace possible secrets with VALUE, because the error message may be logged."""
     shown_words = []
     for previous, word in zip(["", *words], words, strict=False):
         name, separator, value = word.partition("=")

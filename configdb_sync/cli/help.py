@@ -1,4 +1,4 @@
-"""The classes of commands, groups and options, and the layout of their help."""
+"""Custom click classes for commands, groups and options, and the layout of their ``--help`` output."""
 
 from __future__ import annotations
 
@@ -19,13 +19,16 @@ from configdb_sync.basics.common.hints import SUGGESTED_COMMAND, add_environment
 from configdb_sync.errors import ConfigDBSyncError
 
 CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
-"""Commands by help heading and name, each with its dotted path below ``configdb_sync.cli`` and its short help."""
+"""The commands in a group, as ``{help heading: {command name: (import path, short help)}}``.
+
+The import path is relative to ``configdb_sync.cli``.
+"""
 
 TARGET_HEADING = "Target"
 GENERAL_HEADING = "General"
 _DEFAULT_HEADING = "Options"
 _OWN_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING)
-"""The headings in a command's help. The options under all others are shared, and described in one help topic."""
+"""The headings shown in a command's help. Options under other headings appear only in ``--help settings``."""
 _SETTINGS_TOPIC = "settings"
 SETTINGS_REFERENCE = f"For --quiet, connections and other settings: configdb-sync --help {_SETTINGS_TOPIC}"
 _ENVIRONMENT_META_KEY = "configdb_sync.environment"
@@ -40,14 +43,14 @@ class GroupedOption(click.Option):
         self.heading = heading
 
     def get_help_extra(self, ctx: click.Context) -> Any:
-        """Return the bracketed notes of the help, without the range of allowed numbers."""
+        """Return the notes that click appends to the help text, such as the default, but omit the numeric range."""
         extra: Any = super().get_help_extra(ctx)
         extra.pop("range", None)
         return extra
 
 
 def is_shared_option(parameter: click.Parameter) -> TypeGuard[GroupedOption]:
-    """Return whether an option is described once for all commands, such as those for connections."""
+    """Return whether an option is documented in ``--help settings`` instead of in each command's help."""
     return isinstance(parameter, GroupedOption) and parameter.heading not in _OWN_HEADINGS
 
 
@@ -80,7 +83,7 @@ def _enable_quiet_mode(context: click.Context, _parameter: click.Parameter, is_s
 
 def _enable_debug_logging(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
     if is_set:
-        # Only our own loggers: libraries log headers and bodies, which contain secrets.
+        # Enable only configdb-sync's loggers. Libraries log HTTP headers and bodies, which contain secrets.
         _set_level_for_command(context, logging.getLogger("configdb_sync"), logging.DEBUG)
 
 
@@ -97,7 +100,10 @@ def is_quiet() -> bool:
 
 
 def _create_verbosity_options() -> list[click.Parameter]:
-    """Return ``--quiet`` and ``--debug``. Groups have them too, so they may come before or after a command name."""
+    """Create the ``--quiet`` and ``--debug`` options.
+
+    Both groups and commands accept these options, so users can pass them before or after a command name.
+    """
     create_flag = functools.partial(GroupedOption, is_flag=True, expose_value=False, heading=GENERAL_HEADING)
     return [
         create_flag(("--quiet", "-q"), callback=_enable_quiet_mode, help="Print only results and errors."),
@@ -111,9 +117,9 @@ _PARAMETER_REFERENCE = re.compile(r"`(?P<name>[a-z_]+)(?:=(?P<value>[^`]+))?`")
 def replace_parameter_names(text: str) -> str:
     """Replace backticked parameter and setting names with the options of the running command.
 
-    The API does not know about flags, so its messages say `new_key`, `replace=True` or `accept="node"`. These become
-    --new-key, --replace and --accept node. Names that the command has no option or argument for are left alone.
-    Suggested commands are completed as by ``add_options_to_suggestions``.
+    API messages refer to Python parameters, such as `new_key`, `replace=True` or `accept="node"`. This function
+    converts them to --new-key, --replace and --accept node. A name is left unchanged if the command has no matching
+    option or argument. The result is also passed through ``add_options_to_suggestions``.
     """
     context = click.get_current_context(silent=True)
     if context is None:
@@ -134,14 +140,15 @@ _REPEATED_OPTIONS = ("--from", "--manifests")
 
 
 def set_hint_environment(environment_id: int | None) -> None:
-    """Make all commands that the running command suggests from now on name this environment."""
+    """Set the environment ID that is added as ``--env`` to the commands suggested in later messages."""
     click.get_current_context().meta[_ENVIRONMENT_META_KEY] = environment_id
 
 
 def add_options_to_suggestions(text: str) -> str:
-    """Add the running command's environment, --from and --manifests to each backticked command that takes them.
+    """Add the current ``--env``, ``--from`` and ``--manifests`` to the commands that ``text`` suggests.
 
-    It does not matter how the environment was chosen: a directory or a variable may be gone in the next command.
+    An option is added only if the suggested command accepts it. ``--env`` is added even if the environment was inferred
+    from a directory or a variable, because the next command may be run without that directory or variable.
     """
     context = click.get_current_context(silent=True)
     if context is None or "`" not in text:
@@ -163,7 +170,7 @@ def add_options_to_suggestions(text: str) -> str:
 
 
 def _get_option_value(context: click.Context, flag: str) -> str | None:
-    """Return the value of an option of the running command, or None unless it has exactly one."""
+    """Return an option's value in the running command, or None if the option is unset or has several values."""
     value = next((context.params.get(param.name or "") for param in context.command.params if flag in param.opts), None)
     if isinstance(value, (list, tuple)):
         value = value[0] if len(value) == 1 else None
@@ -171,7 +178,7 @@ def _get_option_value(context: click.Context, flag: str) -> str | None:
 
 
 def _find_command(context: click.Context, words: list[str]) -> click.Command:
-    """Return the command that the first words of a command line name."""
+    """Return the command that a command line would invoke."""
     found_command = context.find_root().command
     for word in words:
         if isinstance(found_command, click.Group):
@@ -198,10 +205,13 @@ def _get_flags_by_parameter_name(command: click.Command) -> dict[str | None, str
 
 
 class DocumentedCommand(click.Command):
-    """A command whose help starts with examples, one per line of ``example``, and omits the shared options.
+    """A command whose help starts with examples and omits the shared options.
 
-    ``renamed_flags`` maps each deprecated flag to its new name. It works, but no help or completion shows it.
-    ``removed_flags`` maps each flag that no longer works to the reason, which says what to use instead.
+    Args:
+        example: Example command lines, one per line.
+        renamed_flags: Maps each deprecated flag to its new name. Deprecated flags still work, but are hidden from help
+            and tab completion.
+        removed_flags: Maps each removed flag to a message that explains what to use instead.
     """
 
     def __init__(
@@ -234,7 +244,7 @@ class DocumentedCommand(click.Command):
         return remaining
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Run the command, and make its errors name options instead of Python parameters."""
+        """Run the command, replacing Python parameter names in its error messages with command-line options."""
         try:
             return super().invoke(ctx)
         except ConfigDBSyncError as error:
@@ -269,15 +279,19 @@ class CommandGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Return the command that the arguments name. Raises ``click.UsageError``."""
+        """Look up the subcommand in the first argument. Raises ``click.UsageError`` if it does not exist."""
         if args[0] not in self.list_commands(ctx) and not args[0].startswith("-"):
-            # What follows an equals sign may be a secret. `guesses` suggests a command, so click must not.
+            # Replace click's error message. It would print any secret after an equals sign, and would duplicate the
+            # suggestions from the `guesses` module.
             ctx.fail(f"No such command {args[0].partition('=')[0]!r}.")
         return super().resolve_command(ctx, args)
 
 
 class _EditCommand(DocumentedCommand):
-    """A command that takes each option once. click would silently use the last of `--key a --key b` (R7)."""
+    """A command that rejects repeated single-value options.
+
+    By default, click would silently ignore the first key in ``--key a --key b``.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         _, _, given_parameters = self.make_parser(ctx).parse_args(list(args))
@@ -288,7 +302,10 @@ class _EditCommand(DocumentedCommand):
 
 
 def _must_be_unique(parameter: click.Parameter) -> bool:
-    """Return whether a parameter is an option with one value. A setting is not: a wrapper may pass its default."""
+    """Return whether a parameter is a single-value option that must not be repeated.
+
+    Shared settings may be repeated, so that a user can override a default that a wrapper script passes.
+    """
     return (
         isinstance(parameter, click.Option)
         and not (parameter.multiple or parameter.is_flag or parameter.count)
@@ -297,7 +314,10 @@ def _must_be_unique(parameter: click.Parameter) -> bool:
 
 
 class EditGroup(CommandGroup):
-    """A group of commands that change values, where an ignored option would be a lost change."""
+    """A group of commands that change values (R7).
+
+    These commands reject repeated single-value options, because ignoring an option would silently drop a change.
+    """
 
     command_class = _EditCommand
 
@@ -315,10 +335,12 @@ class LazyGroup(CommandGroup):
         return list(self._commands_by_name)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments, or print the help topic and exit."""
+        """Parse the arguments, or print the shared options and exit for ``--help settings``."""
         if args[1:] == [_SETTINGS_TOPIC] and args[0] in ctx.help_option_names and not ctx.resilient_parsing:
             formatter = ctx.make_formatter()
-            formatter.write_text("Each command takes those of these options that it uses.")
+            formatter.write_text(
+                "These options are shared by several commands. Not every command accepts every option."
+            )
             for heading, options in collect_shared_options(self).items():
                 _write_options(ctx, formatter, heading, options.values())
             click.echo(formatter.getvalue(), nl=False)
@@ -357,5 +379,5 @@ class LazyGroup(CommandGroup):
 
 
 def command(name: str, *, example: str, **attributes: Any) -> Callable[[Callable[..., Any]], DocumentedCommand]:
-    """Declare a command. ``example`` has complete command lines for its help."""
+    """Declare a command. ``example`` contains the example command lines to show in its help."""
     return click.command(name, cls=DocumentedCommand, example=example, **attributes)

@@ -1,4 +1,4 @@
-"""``configdb-sync history``: runs, changes, and the versions of raw documents (U14, U17)."""
+"""``configdb-sync history``: show sync runs, changes and document versions, and undo changes (U14, U17)."""
 
 from __future__ import annotations
 
@@ -48,14 +48,19 @@ from configdb_sync.errors import SettingsError
 def _with_history(function: F) -> F:
     """Add the options that select a history, and pass the command a ``History`` and a ``DocumentHistory``.
 
-    The second argument is None without --data-source.
+    The ``DocumentHistory`` argument is None unless ``--data-source`` is given.
     """
 
     @with_session(*CONNECTION_SETTINGS)
-    @env_option("The environment.  [default: the setting env, else all or the only one]", min_id=0, required=False)
-    @data_source_option("Show the versions of this data source, which include other tools' writes.")
+    @env_option(
+        "The environment ID. Defaults to the env setting. If that is not set, the command uses all"
+        " environments. A command that needs a single environment selects it automatically if only one exists.",
+        min_id=0,
+        required=False,
+    )
+    @data_source_option("Show the versions of this data source, including versions written by other tools.")
     @level_option
-    @click.option("--values", is_flag=True, help="The data source's values, not its overrides.")
+    @click.option("--values", is_flag=True, help="Show the data source's values instead of its overrides.")
     @functools.wraps(function)
     def wrapper(
         session: Session,
@@ -68,7 +73,7 @@ def _with_history(function: F) -> F:
     ) -> Any:
         if data_source is None and (level is not None or values):
             raise SettingsError("--level and --values need a data source", hint="add --data-source NAME")
-        # Do not ask ConfigDB for the default environment, so that runs can be read without it.
+        # Do not look up the default environment in ConfigDB, so that runs can be listed while ConfigDB is down.
         workspace = Workspace.from_session(session)
         env_history = workspace.history if environment is None else workspace.environment(environment).history
         document = None if data_source is None else env_history.document(data_source, level=level, values=values)
@@ -85,16 +90,19 @@ def history() -> None:
 @history.command("list", example="configdb-sync history list --env 1 --since 7d")
 @_with_history
 @click.option(
-    "--limit", type=click.IntRange(1, 100_000), metavar="N", help="Number of entries.  [default: 20; with --since all]"
+    "--limit",
+    type=click.IntRange(1, 100_000),
+    metavar="N",
+    help="Maximum number of entries to show.  [default: 20, or no limit with --since]",
 )
-@click.option("--since", metavar="TIME", help="Only entries since this time, like 12h, 7d or 2027-03-01.")
+@click.option("--since", metavar="TIME", help="Show only entries since this time, such as 12h, 7d or 2027-03-01.")
 @table_options(HistoryOutput | VersionListOutput, ENTRY_TABLE, VERSION_TABLE)
 def list_entries(
     env_history: History, document: DocumentHistory | None, *, limit: int | None, since: str | None, output: TableOutput
 ) -> None:
-    """List runs and changes, the newest first.
+    """List sync runs and changes, newest first.
 
-    With --data-source, list all versions of that document instead: who wrote each, when, in which run and why.
+    With --data-source, lists the versions of that document instead, with the author, time, run and reason of each.
     """
     if document is None:
         show_log(env_history.list(limit=limit, since=since), output)
@@ -115,10 +123,10 @@ def list_entries(
 )
 @click.argument("entry_id", metavar="ID")
 def show_entry(env_history: History, document: DocumentHistory | None, *, entry_id: str, output: TableOutput) -> None:
-    """Show a run's report, or what a change did.
+    """Show the report of a sync run, or the details of a change.
 
-    ID is a change's number, the beginning of a run's ID, or `last`. With --data-source, it is a version of that
-    document. Secrets are masked.
+    ID is a change number, a run ID or its first characters, or `last`. With --data-source, ID is a version number of
+    that document. Secrets are masked.
     """
     if document is None:
         show_details(env_history.show(entry_id), output)
@@ -131,10 +139,10 @@ def show_entry(env_history: History, document: DocumentHistory | None, *, entry_
 @reason_option
 @click.argument("entry_id", metavar="ID")
 def undo(env: Environment, *, entry_id: str, reason: str | None, dry_run: bool, sync: bool) -> ExitCode:
-    """Reverse a change.
+    """Revert a change.
 
-    ID is a change's number, or `last` for the last change. Rules get their reason, author and expiry back. An undo is
-    itself a change, and can be undone.
+    ID is a change number, or `last` for the most recent change. Rules are restored with their original reason, author
+    and expiry time. The undo is recorded as a new change, so it can also be undone.
     """
     result = env.history.undo(entry_id, reason=reason, dry_run=dry_run)
     return show_change_and_sync(env, result) if sync else show_raw_change(result, "reverted", dry_run=dry_run)

@@ -1,4 +1,4 @@
-"""Print runs, changes and the versions of documents (U14, U17)."""
+"""Print sync runs, changes and document versions for the ``history`` command (U14, U17)."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
 
 class RunRow(msgspec.Struct, tag_field="type", tag="run"):
-    """A run. The counts are null if it has no report."""
+    """A sync run. The counts are null if the run has no report."""
 
     id: str
     time: datetime
@@ -62,7 +62,7 @@ class RunRow(msgspec.Struct, tag_field="type", tag="run"):
 
 
 class ChangeRow(msgspec.Struct, tag_field="type", tag="change"):
-    """A change of override rules or raw documents."""
+    """A change to override rules or raw documents."""
 
     id: str
     time: datetime
@@ -74,7 +74,7 @@ class ChangeRow(msgspec.Struct, tag_field="type", tag="change"):
 
 
 class HistoryOutput(msgspec.Struct):
-    """Runs and changes, the newest first. If changes could not be read, the errors give the reason."""
+    """Sync runs and changes, newest first. If the changes could not be read, ``errors`` explains why."""
 
     errors: list[str]
     entries: list[RunRow | ChangeRow]
@@ -92,7 +92,7 @@ class VersionRow(msgspec.Struct):
 
 
 class BlockChangeRow(msgspec.Struct):
-    """A changed top-level key of a raw document. The changes are null if its versions are no longer kept."""
+    """A changed top-level key in a raw document. ``changes`` is null if the document versions were deleted."""
 
     data_source: str
     level: str
@@ -102,14 +102,17 @@ class BlockChangeRow(msgspec.Struct):
 
 
 class RunDetailsOutput(RunRow):
-    """A run with its result on each node, and its report if that is stored in the current format."""
+    """A sync run with its per-node results. ``report`` is null unless a report is stored in the current format."""
 
     node_results: list[RunNode]
     report: ReportOutput | None
 
 
 class ChangeDetailsOutput(ChangeRow):
-    """A change with the rules that it removed, added or only took over, and its raw blocks. Secrets are masked."""
+    """A change with the rules and raw blocks that it affected. Secrets are masked.
+
+    ``taken_over`` lists the rules that kept their value but changed their owner, such as an overrides file.
+    """
 
     removed: tuple[Rule, ...]
     added: tuple[Rule, ...]
@@ -216,7 +219,9 @@ def show_version_diff(diff: VersionDiff, output: TableOutput) -> None:
 
 def _warn_about_unreadable_changes(errors: Iterable[ConfigDBSyncError]) -> None:
     for error in format_problems(errors):
-        show_message(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
+        show_message(
+            sanitize_line(f"Warning: some changes are not listed because they cannot be read: {error}"), err=True
+        )
 
 
 def _reject_markdown(output: TableOutput) -> None:
@@ -340,7 +345,7 @@ def _format_run_kind(run: StoredRun | RunRow) -> str:
 
 
 def _format_run(details: RunDetails) -> Iterator[str]:
-    """Yield how a run was started, followed by its report or, without one, the nodes that it completed."""
+    """Format a run's metadata and report. If the run has no report, list the completed nodes instead."""
     run = details.run
     yield f"Run {run.id}: {run.outcome}"
     yield sanitize_line(f"  {_format_run_kind(run)} of environment {run.environment} from {run.source}")

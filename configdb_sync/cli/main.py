@@ -31,7 +31,7 @@ COMMANDS: CommandTable = {
         "doctor": ("doctor.doctor", "Show all settings and test every connection."),
     },
     "Inspect": {
-        "lookup": ("queries.lookup_key", "Print what Puppet on a node reads for a key."),
+        "lookup": ("queries.lookup_key", "Print the value that Puppet reads for a key on a node."),
         "find": ("queries.find_keys", "Find keys and values on all nodes."),
         "diff": ("diff.diff", "Compare nodes, environments or versions."),
     },
@@ -52,7 +52,7 @@ COMMANDS: CommandTable = {
 _EPILOG = f"""\b
 {SETTINGS_REFERENCE}
 For all commands on one page, on a Fuel master: man configdb-sync
-For tab completion, which a Fuel master has already:
+To enable tab completion (already enabled on a Fuel master):
   eval "$({shell.COMPLETION_VARIABLE}=bash_source configdb-sync)"
 """
 
@@ -86,7 +86,8 @@ def main(arguments: list[str] | None = None) -> None:
         _show_usage_error(error, sys.argv[1:] if arguments is None else arguments)
         sys.exit(ExitCode.USAGE)
     except UnicodeEncodeError:
-        # File names may be arbitrary bytes, and have their own errors. All other arguments must be valid text.
+        # File names may contain arbitrary bytes, and their errors are handled elsewhere. All other arguments must be
+        # valid UTF-8.
         all_arguments = sys.argv[1:] if arguments is None else arguments
         invalid_arguments = [argument for argument in all_arguments if not is_valid_unicode(argument)]
         if not invalid_arguments:
@@ -102,12 +103,12 @@ def main(arguments: list[str] | None = None) -> None:
 
 
 def _show_usage_error(error: click.ClickException, arguments: list[str]) -> None:
-    """Print an error of the parser, followed by the command that was probably meant."""
-    # Deferred: a valid command line does not need it.
+    """Print a usage error, followed by the command that the user probably meant."""
+    # Deferred: this module is needed only after a usage error.
     from configdb_sync.cli.guesses import format_advice, hide_extra_arguments
 
     if isinstance(error, click.NoSuchOption):
-        # This drops click's own suggestions. It compares the dashes too, and so offers --debug for --node.
+        # Drop click's suggestions. Its similarity check includes the dashes, so it suggests --debug for --node.
         error = click.NoSuchOption(error.option_name, ctx=error.ctx)
     elif (message := hide_extra_arguments(error.message, arguments)) != error.message:
         error = click.UsageError(message, getattr(error, "ctx", None))

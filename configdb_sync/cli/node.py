@@ -58,7 +58,10 @@ _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 
 
 class InventoryNodeRow(msgspec.Struct):
-    """A node with its names, roles, and level in ConfigDB. It is missing if the last full sync did not find it."""
+    """A node with its names, roles and ConfigDB level.
+
+    ``status`` is "missing" if the last full sync did not find the node.
+    """
 
     node: str
     fqdn: str | None
@@ -85,7 +88,7 @@ class NodeDetailsOutput(msgspec.Struct):
 
 
 class RemovedDocumentRow(msgspec.Struct):
-    """A document of a node that no longer exists: its number of values, its raw overrides, and who last set these."""
+    """A summary of a removed node's document: the number of values, the raw overrides, and their last author."""
 
     data_source: str
     values: int
@@ -98,7 +101,7 @@ class RemovedDocumentRow(msgspec.Struct):
 
 
 class RemovedNodeRow(msgspec.Struct):
-    """A node that no longer exists, with the keys of its rules and its documents."""
+    """A node that no longer exists, with its documents and the keys that its rules override."""
 
     node: str
     fqdn: str | None
@@ -108,7 +111,7 @@ class RemovedNodeRow(msgspec.Struct):
 
 
 class ForgetOutput(msgspec.Struct):
-    """The nodes that no longer exist. The forgotten IDs are null without --delete."""
+    """The nodes that no longer exist. ``forgotten`` is null unless --delete was given."""
 
     environment: int
     environment_gone: bool
@@ -128,12 +131,12 @@ _NODES = Table(
 
 
 def _names_argument(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Let a command take nodes as arguments too. It gets them together with those of ``--node``."""
+    """Let a command accept node names as positional arguments, which are merged with the ``--node`` values."""
 
     @click.argument("names", nargs=-1, metavar="[NAME]...")
     @functools.wraps(function)
     def wrapper(*args: Any, names: tuple[str, ...], node: tuple[str, ...] | None, **options: Any) -> Any:
-        # An empty name is passed on and refused, because an empty shell variable must never select all nodes.
+        # Keep empty names so that the API rejects them. An empty shell variable must never select all nodes.
         all_names = (*(name.strip() for text in names for name in text.split(",")), *(node or ()))
         return function(*args, node=all_names or None, **options)
 
@@ -164,7 +167,7 @@ def list_nodes(env: Environment, *, output: TableOutput, **selection: Any) -> No
 def show_node(env: Environment, *, name: str, show_secrets: bool, output_format: str) -> None:
     """Show a node's names, roles, hierarchy and overrides.
 
-    NAME is its ID, host name, FQDN or name in the Fuel UI.
+    NAME is the node's ID, host name, FQDN or name in the Fuel UI.
     """
     details = env.nodes.show(name, show_secrets=show_secrets)
     show_masking_note([status.value for status in details.overrides])
@@ -176,7 +179,7 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
         [
             f"Names:     {', '.join(details.node.aliases)}",
             *(["Status:    missing (the last full sync did not find it)"] if details.node.is_missing else []),
-            *(["Status:    removed (its data is kept until it is forgotten)"] if details.node.is_removed else []),
+            *(["Status:    removed (its data is kept until you run node forget)"] if details.node.is_removed else []),
             f"Roles:     {', '.join(details.node.roles) or 'none'}",
             f"Level:     {format_level_path(details.node.levels)}",
             f"Hierarchy: {', '.join(details.hierarchy) or 'unknown'}",
@@ -195,10 +198,12 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
 def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: Any) -> ExitCode:
     """Undo changes that were made to the nodes' files.
 
-    Shows the plan and asks for confirmation. The files get the values in ConfigDB, without the edits that a sync has
-    uploaded. What Fuel wrote in a deployment is kept, and so are new files and secrets that Fuel may have changed.
+    Shows a plan, asks for confirmation, and then restores the files from ConfigDB. Manual edits are undone even if a
+    sync has already uploaded them. The command keeps new files, values that Fuel wrote during a deployment, and secrets
+    that Fuel may have changed.
 
-    A plugin's change is undone too if it came after the last stage, or still waits for approval. Check the plan.
+    Check the plan for changes that other Fuel plugins made. Such a change is also undone if it was made after the last
+    configdb-sync stage of a deployment, or if it is still waiting for approval.
     """
     writer = execution.ResultWriter()
     with create_progress() as listener:
@@ -216,13 +221,15 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
 @with_sync(*RULE_SETTINGS)
 @click.argument("old")
 @click.argument("new")
-@click.option("--new-node", is_flag=True, help="Accept the ID of a node that has not been synced yet.")
+@click.option("--new-node", is_flag=True, help="Allow NEW to be the ID of a node that has not been synced yet.")
 @reason_option
 def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
     """Move a node's override rules to its replacement.
 
-    The rules keep their reason, author and expiry. OLD may already be gone. Raw overrides are not moved, because they
-    hold the old node's other values too; set rules for the keys that the new node needs.
+    The rules keep their reason, author and expiry time. The command works even if the OLD node no longer exists.
+
+    Raw overrides are not moved, because they contain whole blocks, including values that belong to the old node.
+    Instead, set rules for the keys that the new node needs.
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
     warnings = [Note(f"Warning: {warning}") for warning in replacement.warnings]
@@ -240,11 +247,23 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
     "source",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     metavar="DIR",
-    help="Directory with the trees of all existing nodes.  [default: without Nailgun, that of the last sync]",
+    help="Directory that contains the files of all existing nodes.  [default: the directory used by the last sync,"
+    " if Nailgun is not configured]",
 )
 @_names_argument
-@target_option("--node", multiple=True, metavar="LIST", callback=split_names, help="The same as NAME.")
-@click.option("--delete", "remove", is_flag=True, help="Forget the nodes, except those with overrides of their own.")
+@target_option(
+    "--node",
+    multiple=True,
+    metavar="LIST",
+    callback=split_names,
+    help="The nodes to forget. Equivalent to the NAME arguments.",
+)
+@click.option(
+    "--delete",
+    "remove",
+    is_flag=True,
+    help="Delete the nodes' data. Nodes that have node-specific overrides are skipped.",
+)
 @click.option("--remove-overrides", is_flag=True, help="With --delete: also forget nodes with overrides.")
 @output_option(ForgetOutput)
 def forget_nodes(
@@ -252,9 +271,10 @@ def forget_nodes(
 ) -> ExitCode:
     """Remove the data of nodes that no longer exist.
 
-    Changes nothing without --delete. A node is gone if it is neither in Nailgun nor in the directory of --from.
-    The original values of overridden keys are kept, in case the node comes back with overrides in its files.
-    An environment that was deleted in Fuel is forgotten with its last node.
+    Lists the nodes that are neither in Nailgun nor in the --from directory. Add --delete to delete their data.
+
+    The original values of overridden keys are kept, in case a node returns with overrides still in its files. If an
+    environment was deleted in Fuel, forgetting its last node also forgets the environment.
     """
     env.check_tenant()
     result = replace(env, source=source).nodes.forget(node, **options)
@@ -304,7 +324,7 @@ def _build_removed_node_row(removed_node: RemovedNode) -> RemovedNodeRow:
 
 def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator[str]:
     if result.is_environment_gone:
-        yield f"Nailgun has no environment {environment_id}. Data that belongs to no single node is kept."
+        yield f"Nailgun has no environment {environment_id}. Data that is not specific to a node is kept."
     yield from (f"Note: {replace_parameter_names(note)}" for note in result.notes)
     for removed_node in result.nodes:
         yield from _format_removed_node(removed_node)
@@ -322,7 +342,10 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
         if removed_node.has_overrides and removed_node.node.id not in attempted_ids
     ]:
         yield f"Nodes with overrides are kept: {format_names(kept_ids)}"
-        yield "Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides."
+        yield (
+            "To keep the overrides, run `configdb-sync node replace OLD NEW` first."
+            " To delete them, add --remove-overrides."
+        )
 
 
 def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:
@@ -338,6 +361,6 @@ def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:
             comment = f": {change.comment}" if change.comment else ""
             yield f"    last set by {change.author or 'someone'} at {change.time or 'an unknown time'}{comment}"
         if document.retained_keys:
-            yield f"    originals kept in case the node comes back: {format_names(document.retained_keys)}"
+            yield f"    original values kept in case the node returns: {format_names(document.retained_keys)}"
     if removed_node.other_sources:
-        yield f"  also known from {', '.join(removed_node.other_sources)}; those records are kept"
+        yield f"  also synced from {', '.join(removed_node.other_sources)}; those sync records are kept"

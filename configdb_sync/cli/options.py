@@ -31,37 +31,48 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
     "Run": {
         "tenant": ("ID", "Tenant that owns new environments."),
         "levels": ("NAME=TEMPLATE,...", "Hierarchy levels, outermost first."),
-        "data_sources": ("LIST", "Data sources to add to the default list; -NAME removes one."),
+        "data_sources": ("LIST", "Data sources to add to the default list. Use -NAME to remove a data source."),
         "writable": ("LIST", "Files and directories on the nodes that a sync may write to."),
         "parallel": ("N", "Number of nodes to process in parallel."),
-        "unsafe_share": ("SHARE", "Fraction of its keys (0 to 1) that a document may lose without approval."),
+        "unsafe_share": ("SHARE", "Fraction (0 to 1) of a document's keys that a sync may remove without approval."),
         "wait": ("SECONDS", "How long to wait for another run to finish."),
-        "time_limit": ("SECONDS", "Stop the run after this time.", "no limit; what Fuel allows with --stage"),
+        "time_limit": (
+            "SECONDS",
+            "Stop the run after this time.",
+            "no limit, or the time that Fuel allows with --stage",
+        ),
         "failure_policy": (
             "LIST",
-            f"With --stage, the failures that stop the deployment: {', '.join(FAILURE_POLICY_CHOICES)}; or none.",
+            (
+                "With --stage, the failures that stop the deployment."
+                f" Give 'none', or any of {', '.join(FAILURE_POLICY_CHOICES)}."
+            ),
         ),
         "keep_runs": ("N", "Number of runs to keep for each environment."),
     },
     "ConfigDB": {
         "configdb": ("embedded|URL|catalog", "Use the built-in ConfigDB, a URL, or Keystone's catalog."),
         "configdb_database": ("URL", "Database of the built-in ConfigDB.", _FILE_IN_STATE),
-        "configdb_token_file": ("FILE", "File with the token for the ConfigDB at URL."),
-        "configdb_ca": ("FILE", "CA certificates for ConfigDB.", "the system's"),
+        "configdb_token_file": ("FILE", "File with the access token, if --configdb is a URL."),
+        "configdb_ca": ("FILE", "CA certificates for ConfigDB.", "the system's CA certificates"),
         "configdb_insecure": (None, "Do not verify ConfigDB's certificate."),
     },
     "State and database": {
-        "state": ("DIR", "State directory (mode 0700): databases, tokens, keys, locks."),
-        "database": ("URL", "Database for runs, records and tenants.", _FILE_IN_STATE),
+        "state": ("DIR", "State directory (mode 0700), which contains the databases, tokens, keys and locks."),
+        "database": ("URL", "State database, which stores runs, sync records and tenants.", _FILE_IN_STATE),
         "key_file": ("FILE", "File with the keys that encrypt the databases.", "no encryption"),
     },
     "Nailgun": {
         "nailgun": ("URL", "URL of Nailgun, which lists the nodes and their status."),
-        "nailgun_ca": ("FILE", "CA certificates for Nailgun.", "the master's own, if present"),
-        "page_url": ("URL", "URL of the status page. With --stage, the Fuel UI links to it."),
+        "nailgun_ca": ("FILE", "CA certificates for Nailgun.", "the Fuel master's certificate, if present"),
+        "page_url": ("URL", "URL of the status page. With --stage, a link to this URL is added to the Fuel UI."),
     },
     "Puppet": {
-        "manifests": ("DIR", "Modules directory to scan for the tasks that read a key.", "the master's own"),
+        "manifests": (
+            "DIR",
+            "Puppet modules directory, used to find the tasks that read a key.",
+            "the Fuel master's modules",
+        ),
     },
     "MCollective": {
         "mco_config": ("FILE", "MCollective's client configuration file."),
@@ -70,7 +81,10 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "mco_attempts": ("N", "Number of attempts to connect to each broker."),
     },
 }
-"""Each setting's help, by heading: the metavar (None for a flag), the text, and optionally the default to show."""
+"""The help for each setting, as ``{heading: {setting name: (metavar, help text[, displayed default])}}``.
+
+The metavar is None for a boolean flag.
+"""
 
 
 @dataclass(frozen=True)
@@ -109,7 +123,7 @@ SETTING_OPTIONS: Mapping[str, SettingOption] = {
     for heading, group in _SETTING_HELP.items()
     for name, texts in group.items()
 }
-"""The option of each setting except ``env``, which ``env_option`` provides."""
+"""The command-line options by setting name. The ``env`` setting is handled separately by ``env_option``."""
 
 CONNECTION_SETTINGS = (
     *("configdb", "configdb_database", "configdb_token_file", "configdb_ca", "configdb_insecure"),
@@ -134,10 +148,14 @@ SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_r
 
 
 def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:
-    """Add ``--settings`` and the options of the named settings, and pass a ``Session`` as the first argument.
+    """Add options for settings to a command, and pass it a ``Session`` as the first argument.
 
-    A command that opens a database also gets ``--key-file``. One that ``needs_state`` refuses a configured state
-    that does not exist, because a new and empty state would only ever report "nothing found" (R8).
+    ``--settings`` is always added. ``--key-file`` is added if the command opens a database.
+
+    Args:
+        *setting_names: The settings to add options for.
+        needs_state: Fail if the configured state directory or database does not exist. Otherwise, a mistyped path would
+            create an empty database, and the command would just report that it found nothing (R8).
     """
     if not {"database", "configdb_database"}.isdisjoint(setting_names):
         setting_names = (*dict.fromkeys((*setting_names, "key_file")),)
@@ -189,14 +207,14 @@ def with_environment(
     def decorate(function: F) -> F:
         @functools.wraps(function)
         def wrapper(session: Session, *args: Any, environment: int | None, **kwargs: Any) -> Any:
-            # A command may declare a --from of its own. Its directory tells the environment too.
+            # A command may declare its own --from option. That directory is also used to infer the environment.
             node_source = kwargs.pop("source") if source else kwargs.get("source") or kwargs.get("files")
             with Workspace.from_session(session) as workspace:
                 env = workspace.environment(environment, node_source)
                 set_hint_environment(env.id)
                 return function(env, *args, **kwargs)
 
-        help_text = "The environment's ID.  [default: the setting env, else the only one]"
+        help_text = "The environment ID.  [default: the env setting, or the only environment]"
         decorated: Any = _source_option(wrapper) if source else wrapper
         decorated = env_option(help_text, min_id=min_id, required=False)(decorated)
         return with_session(*setting_names, needs_state=needs_state)(decorated)  # type: ignore[no-any-return]
@@ -233,7 +251,7 @@ class FiniteRange(click.FloatRange):
 
 
 class DurationRange(FiniteRange):
-    """A duration such as ``8h``, or a bare number of ``unit``. The result is the number of these units."""
+    """A duration such as ``8h``, converted to a multiple of ``unit``. A plain number is already in that unit."""
 
     name = f"number or duration, such as {DURATION_EXAMPLES}"
 
@@ -248,9 +266,12 @@ class DurationRange(FiniteRange):
 
 
 def env_option(
-    help_text: str = "The environment's ID.", *, min_id: int = 1, required: bool = True, multiple: bool = False
+    help_text: str = "The environment ID.", *, min_id: int = 1, required: bool = True, multiple: bool = False
 ) -> Callable[[F], F]:
-    """Return ``--env``, passed as ``environment``, or as ``environments`` if it may be repeated (``multiple``)."""
+    """Return the ``--env`` option.
+
+    The command receives the value as ``environment``, or as ``environments`` if ``multiple`` is true.
+    """
     parameter_name = "environments" if multiple else "environment"
     id_type = _WholeNumber(min_id, MAX_ENVIRONMENT_ID)
     return target_option(
@@ -259,12 +280,12 @@ def env_option(
 
 
 def data_source_option(help_text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
-    """Return the option that names the data source of a raw document."""
+    """Return the ``--data-source`` option."""
     return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=help_text)
 
 
 class NamedPath(click.Path):
-    """A path that must not be ``-``, which users expect to mean a standard stream rather than a file of that name."""
+    """A path type that rejects ``-``, because users would expect ``-`` to mean standard input or output."""
 
     def __init__(self, *, file_okay: bool = True, dir_okay: bool = True) -> None:
         super().__init__(file_okay=file_okay, dir_okay=dir_okay, path_type=Path)
@@ -283,7 +304,7 @@ def file_option(*names: str, text: str, allow_dash: bool = False, **attributes: 
 
 
 def read_text(path: Path, description: str, hint: str, *, private: bool = False) -> str:
-    """Read the file that a ``file_option`` names, or standard input for ``-``.
+    """Read a text file, or standard input if ``path`` is ``-``.
 
     A ``private`` file must have mode 0600 and belong to this user or root. ``description`` and ``hint`` are used in the
     ``SettingsError`` that is raised if it cannot be read.
@@ -294,23 +315,30 @@ def read_text(path: Path, description: str, hint: str, *, private: bool = False)
 
 
 def read_secret(path: Path, description: str, hint: str, *, private: bool = False) -> str:
-    """Read a file like ``read_text``, but do not repeat a name that does not exist: it may be the secret itself."""
+    """Read a file that contains a secret. The arguments are the same as for ``read_text``.
+
+    If the file does not exist, the error omits the path, because the user may have passed the secret itself by mistake.
+    """
     if str(path) != "-" and not os.path.lexists(path):
-        raise SettingsError(f"{description} was not found, or is in a directory that you may not enter", hint=hint)
+        raise SettingsError(f"{description} was not found, or is in a directory that you cannot access", hint=hint)
     return read_text(path, description, hint, private=private)
 
 
 def read_value_file(path: Path) -> str:
-    """Return the text that --value-file names. Raises ``SettingsError``."""
+    """Read the file given with ``--value-file``. Raises ``SettingsError`` if it cannot be read."""
     return read_secret(path, "the value file", "give --value-file the path of a file, or - for standard input")
 
 
 def check_bare_key(text: str) -> str:
-    """Return an argument that is a key. Raises ``SettingsError`` for ``KEY=VALUE``, whose value may be a secret."""
+    """Validate a ``KEY`` argument, and return it unchanged.
+
+    Raises ``SettingsError`` if the argument has the form ``KEY=VALUE``. The error omits the value, which may be a
+    secret.
+    """
     key, separator, _ = text.partition("=")
     if separator and key.count('"') % 2 == key.count("'") % 2 == 0:
         hint = """give only the key, without = and what follows it; a name that contains = needs quotes: '"a=b"'"""
-        raise SettingsError("a key is given with a value", hint=hint)
+        raise SettingsError("expected KEY, but got KEY=VALUE", hint=hint)
     return text
 
 
@@ -318,7 +346,7 @@ _source_option = target_option(
     "--from",
     "source",
     metavar="mcollective|DIR|nailgun",
-    help="Read the nodes over MCollective, a directory of node trees (node-<id>/etc/hiera/...), or Nailgun's data."
+    help="Where to read the nodes' settings: MCollective, a directory (DIR/node-<id>/etc/hiera/...), or Nailgun."
     "  [default: the source of the last sync]",
 )
 level_option = target_option(
@@ -326,7 +354,8 @@ level_option = target_option(
     multiple=True,
     callback=lambda _context, _parameter, levels: ",".join(levels) if levels else None,
     metavar="NAME=VALUE",
-    help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. May be repeated or comma-separated.  [default: the root]",
+    help="Hierarchy level, such as nodes=46 or nodes=<FQDN>. May be repeated or comma-separated.  [default: the"
+    " environment level]",
 )
 reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, recorded in the history.")
 yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask for confirmation.")
@@ -334,10 +363,10 @@ show_secrets_option = click.option("--show-secrets", is_flag=True, help="Show se
 
 
 def selection_options(function: F) -> F:
-    """Add ``--node`` and ``--role``. The command gets them as the API's ``node`` and ``role`` arguments."""
+    """Add ``--node`` and ``--role``, whose values can be passed to the API as ``node`` and ``role``."""
     help_by_flag = {
-        "--role": "The nodes with these roles, separated by commas.",
-        "--node": "These nodes, by ID, host name, FQDN or name in the Fuel UI, separated by commas.",
+        "--role": "Select nodes by role (comma-separated).",
+        "--node": "Select nodes by ID, host name, FQDN or name in the Fuel UI (comma-separated).",
     }
     for flag, help_text in help_by_flag.items():
         function = target_option(flag, multiple=True, metavar="LIST", callback=split_names, help=help_text)(function)
@@ -351,5 +380,5 @@ def split_names(
     names = tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
     if option_values and not names:
         # An empty shell variable must never select all nodes.
-        raise SettingsError(f"{option.opts[0]} names no {option.name}", hint="pass at least one name")
+        raise SettingsError(f"{option.opts[0]} does not specify a {option.name}", hint="pass at least one name")
     return names or None

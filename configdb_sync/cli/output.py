@@ -1,7 +1,7 @@
-"""Command output: JSON, files, progress, and standard streams that survive a closed reader.
+"""Print messages, JSON and progress, and write output files.
 
-A command completes whether or not its output is read: ``configdb-sync plan | head -1`` exits with the command's own
-code, and a run continues if its log is closed. Progress goes to standard error.
+A command runs to completion even if its output pipe is closed. For example, ``plan`` returns its normal exit code in
+``configdb-sync plan | head -1``, and a sync continues if its log is closed. Progress is written to standard error.
 """
 
 from __future__ import annotations
@@ -53,13 +53,13 @@ _UNBREAKABLE_TEXT = re.compile(
     re.VERBOSE,
 )
 _CONTROL_CHARACTER = re.compile(r"(?!\r?\n|\t)[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
-"""Includes the characters that reverse the direction of text, but not line breaks and tabs."""
+"""Matches control characters, including Unicode text direction controls, but not line breaks or tabs."""
 _SIGN_COLORS = {"+": "green", "-": "red", "~": "yellow"}
 _CHANGE_LINE = re.compile(r" {4}\s*(?P<sign>[-+~]) ")
 
 
 class FormatOption(click.Option):
-    """``--format``, with the type of the command's JSON output. ``cli.schema`` generates the schema from it."""
+    """The ``--format`` option. It stores the command's output type, which ``cli.schema`` converts to a schema."""
 
     def __init__(self, *args: Any, output_type: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -91,7 +91,7 @@ def show_json(output: Any, output_format: str = "json") -> None:
 
 
 def show_json_with_hints(output: Any, environment_id: int | None, output_format: str = "json") -> None:
-    """Like ``show_json``, for output with messages. The commands that they suggest get the environment."""
+    """Like ``show_json``, but add ``--env`` to any commands that the messages in the output suggest."""
     show_json(add_environment_to_fields(msgspec.to_builtins(output), environment_id), output_format)
 
 
@@ -122,20 +122,21 @@ def wrap_text(text: str, width: int, *, indent: str | None = None) -> list[str]:
 
 
 def get_terminal_width(stream: TextIO) -> int | None:
-    """Return the width of a stream's terminal, which ``COLUMNS`` overrides, or None if it is a pipe or a file."""
+    """Return the terminal width, or None if the stream is not a terminal. ``COLUMNS`` overrides the width."""
     if not stream.isatty():
         return None
-    # Unlike shutil.get_terminal_size, this measures standard error if only standard output is redirected.
+    # shutil.get_terminal_size only checks standard output, which may be redirected while standard error is a terminal.
     with contextlib.suppress(OSError, ValueError):
         return max(int(os.environ.get("COLUMNS") or os.get_terminal_size(stream.fileno()).columns), 0) or _DEFAULT_WIDTH
     return _DEFAULT_WIDTH
 
 
 def show_message(text: str, *, err: bool = False, indent: str | None = None, color: str | None = None) -> None:
-    """Print a message, wrapped by ``wrap_text`` on a terminal. In a pipe or a log it stays one line, for grep.
+    """Print a message, wrapping it if the output is a terminal.
 
-    Control characters are escaped, because names and values from a node could otherwise drive the terminal.
-    Suggested commands are completed here, so that no message can miss that.
+    Messages in a pipe or a log are not wrapped, so that grep finds them. Control characters are escaped, because names
+    and values from a node could contain terminal escape sequences. Options such as ``--env`` are added to suggested
+    commands here, so that callers cannot forget to add them.
     """
     text = _escape_control_characters(add_options_to_suggestions(text))
     width = get_terminal_width(sys.stderr if err else sys.stdout)
@@ -145,7 +146,7 @@ def show_message(text: str, *, err: bool = False, indent: str | None = None, col
 
 
 def show_data(text: str, *, newline: bool = True) -> None:
-    """Print a value or a file. A pipe receives it unchanged, and a terminal with control characters escaped."""
+    """Print a value or a file's contents. Control characters are escaped only if the output is a terminal."""
     # Without color=True, click would strip escape sequences from the data.
     click.echo(_escape_control_characters(text) if _is_terminal() else text, nl=newline, color=True)
 
@@ -172,12 +173,15 @@ def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
     """Like ``show_lines``, but escape line breaks too, and honor ``--quiet``."""
-    wanted_lines = (line for line in lines if not (isinstance(line, Note) and is_quiet()))
-    show_lines(map(sanitize_line, wanted_lines), err=err)
+    visible_lines = (line for line in lines if not (isinstance(line, Note) and is_quiet()))
+    show_lines(map(sanitize_line, visible_lines), err=err)
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
-    """Write the file that the option ``flag`` names, atomically. Raises ``SettingsError``."""
+    """Write an output file atomically.
+
+    Raises ``SettingsError`` on failure. The error mentions ``flag``, the option that specified the path.
+    """
     try:
         write_file_atomically(path.absolute(), text, mode)
     except OSError as error:
@@ -197,7 +201,11 @@ def show_notes(notes: Iterable[str]) -> None:
 
 
 def show_masking_note(printed_values: object, *, is_bare_value: bool = False) -> None:
-    """Note that secrets are masked. A script could take a bare value for the secret, so ``--quiet`` spares that."""
+    """Print a note if the output contains masked secrets.
+
+    If the output is just a value (``is_bare_value``), the note is printed even with ``--quiet``, because a script could
+    mistake the mask for the secret.
+    """
     if contains_mask(printed_values) and (is_bare_value or not is_quiet()):
         show_message("Secrets are masked. Add --show-secrets to see them.", err=True)
 
@@ -206,7 +214,7 @@ PROGRESS_INTERVAL_SECONDS = 10.0
 
 
 class LineProgress:
-    """Reports the progress of a long run as plain lines, for logs. A short run prints its result first."""
+    """Reports progress as plain lines, for logs. Prints nothing if the run ends within the first interval."""
 
     def __init__(self) -> None:
         self._quiet = is_quiet()
@@ -215,11 +223,11 @@ class LineProgress:
         self.on_start(0)
 
     def on_start(self, node_count: int) -> None:
-        """Reset the count for a run on this many nodes."""
+        """Reset the progress for a run that processes ``node_count`` nodes."""
         self._node_count, self._done_count, self._last_line_time = node_count, 0, self._clock.monotonic()
 
     def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
-        """Count a finished node. Nothing is printed until some node has had changes or problems."""
+        """Count a finished node. Nothing is printed until a node reports changes or problems."""
         self._done_count += 1
         self._is_uneventful = self._is_uneventful and not problem_count and not has_changes
         if self._quiet or self._is_uneventful:
@@ -243,7 +251,7 @@ def create_progress() -> AbstractContextManager[ProgressListener]:
 
 
 def can_show_bar() -> bool:
-    """Return whether progress is wanted, and standard error is a terminal that can redraw a line."""
+    """Return whether to show a progress bar, which requires a capable terminal and no ``--quiet`` flag."""
     return not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb"
 
 
@@ -273,7 +281,7 @@ class BarProgress:
         self._bar.stop()
 
     def on_start(self, node_count: int) -> None:
-        """Show an empty bar for this many nodes."""
+        """Show an empty bar with a total of ``node_count`` nodes."""
         if self._task is not None:
             self._bar.remove_task(self._task)
         self._task = self._bar.add_task("nodes", total=node_count)
@@ -286,7 +294,7 @@ class BarProgress:
             self._bar.update(self._task, advance=1, description=f"nodes{suffix}")
 
     def show(self, description: str, done_count: int, total_count: int) -> None:
-        """Show the progress of anything other than a run's nodes."""
+        """Set the bar's description and counts directly, for operations other than a sync."""
         if self._task is None:
             self._task = self._bar.add_task(description)
         self._bar.update(self._task, description=description, completed=done_count, total=total_count)
@@ -309,7 +317,7 @@ class GuardedStream(io.RawIOBase):
         return self._descriptor
 
     def isatty(self) -> bool:
-        """Return whether it is a terminal."""
+        """Return whether the stream is a terminal."""
         return os.isatty(self._descriptor)
 
     def writable(self) -> bool:
@@ -335,7 +343,7 @@ class GuardedStream(io.RawIOBase):
 def guard_standard_streams() -> None:
     """Wrap the standard streams in ``GuardedStream``, unless they have already been replaced."""
     for descriptor in (0, 1, 2):
-        # Reopen closed descriptors. Otherwise a database could be opened as descriptor 1 and be printed to.
+        # Reopen closed descriptors. Otherwise, a database could be opened as descriptor 1, and output would corrupt it.
         with contextlib.suppress(OSError):
             os.fstat(descriptor)
             continue
@@ -355,7 +363,7 @@ def _guard_stream(stream: TextIO | None, descriptor: int, *, raise_errors: bool)
         stream.flush()
         # With PYTHONUNBUFFERED, line_buffering is off. Turn it on, or progress would only appear at the end.
         encoding, line_buffering = stream.encoding, stream.line_buffering or stream.write_through
-    # Escape undecodable file names, and characters that the terminal lacks, instead of raising an error.
+    # Escape undecodable file names, and characters that cannot be encoded, instead of raising an error.
     return io.TextIOWrapper(
         io.BufferedWriter(GuardedStream(descriptor, raise_errors=raise_errors)),
         encoding=encoding,
@@ -365,7 +373,10 @@ def _guard_stream(stream: TextIO | None, descriptor: int, *, raise_errors: bool)
 
 
 def ask_for_confirmation(question: str, *, yes: bool) -> bool:
-    """Ask on the terminal, unless ``yes`` is set. Raises ``SettingsError`` if there is no terminal."""
+    """Ask the user a yes/no question, or return True immediately if ``yes`` is set.
+
+    Raises ``SettingsError`` if an answer is needed but standard input is not a terminal.
+    """
     if not (yes or _is_interactive()):
         raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
     return yes or click.confirm(question, err=True)

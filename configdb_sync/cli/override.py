@@ -89,7 +89,7 @@ def _format_state_cell(row: OverrideOutput) -> str:
 
 
 def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
-    """Yield what the table has no room for: why keys are not deployed, which may be shadowed or equal Fuel's."""
+    """Yield the notes to print below the table, such as why a key is blocked or has not been deployed."""
     keys_by_note: dict[str, set[str]] = defaultdict(set)
     for row in rows:
         for group in row.states:
@@ -137,7 +137,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
 
     @with_sync(*RULE_SETTINGS)
     @selection_options
-    @target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
+    @target_option("--all", "all_nodes", is_flag=True, help="Select all nodes, including nodes added later.")
     @reason_option
     @functools.wraps(change_rules)
     def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
@@ -159,7 +159,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     "files",
     multiple=True,
     metavar="KEY=FILE",
-    help="Read a secret from FILE; - is standard input.",
+    help="Read a secret value from FILE, or - for standard input.",
 )
 @click.option(
     "--remove",
@@ -169,9 +169,23 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     metavar="KEY",
     help="Remove this nested key from the nodes.",
 )
-@click.option("--for", "duration", metavar="DURATION", help="Expire after this time, such as 30m, 8h, 7d or 2w.")
-@click.option("--until", metavar="TIME", help="Expire at this time, or at the end of this date. UTC by default.")
-@target_option("--data-source", "-r", metavar="NAME", help="Change only this data source.  [default: all with the key]")
+@click.option(
+    "--for",
+    "duration",
+    metavar="DURATION",
+    help="Let the override expire after this duration, such as 30m, 8h, 7d or 2w.",
+)
+@click.option(
+    "--until",
+    metavar="TIME",
+    help="Let the override expire at this time, or at the end of this date. The default time zone is UTC.",
+)
+@target_option(
+    "--data-source",
+    "-r",
+    metavar="NAME",
+    help="Change only this data source.  [default: every data source that contains the key]",
+)
 @new_key_option
 @new_node_option
 @change_type_option
@@ -180,10 +194,13 @@ def set_overrides(
 ) -> ChangeResult:
     """Override keys.
 
-    Give one of --node, --role and --all. A key is a.b.c, or FILE:SECTION/OPTION for an option of a service. A value
-    takes the type of the one it replaces. Write lists in YAML, such as [a, b], but for an option as a,b.
+    Select the nodes with one of --node, --role or --all. KEY is either a dotted Hiera key, such as a.b.c, or a service
+    option in the form FILE:SECTION/OPTION.
+
+    VALUE is converted to the type of the current value. Write a list as [a, b] for a Hiera key, and as a,b for a
+    service option.
     """
-    # The files come first, so that `KEY --from-file FILE` is answered with the form of that option.
+    # Read the files first, so that the mistake `KEY --from-file FILE` produces an error about the --from-file syntax.
     secrets = _read_secrets(files)
     arguments = [parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments]
     values = [*arguments, *secrets, *((key, ABSENT) for key in removals)]
@@ -191,7 +208,7 @@ def set_overrides(
 
 
 def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
-    """Read the file of each ``KEY=FILE``, without its final line break."""
+    """Read the secret for each ``KEY=FILE`` argument, and strip the trailing line break."""
     if not all(assignment.partition("=")[2] for assignment in assignments):
         raise SettingsError("--from-file needs KEY=FILE", hint="for example: --from-file nova.db_password=-")
     files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
@@ -207,9 +224,11 @@ def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
 def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) -> ChangeResult:
     """Remove override rules.
 
-    Give the scope that the rules were set for: --node, --role or --all. Both the permanent and the temporary rule of a
-    key are removed. Raw overrides are removed with `configdb-sync config rm-override`, and all overrides at once
-    with `configdb-sync override clear`.
+    Use the same --node, --role or --all option that you used to set the rules. If a key has both a permanent and a
+    temporary rule, both are removed.
+
+    To remove a raw override, use `configdb-sync config rm-override`. To remove all overrides, use
+    `configdb-sync override clear`.
     """
     return env.overrides.unset(*keys, **options)
 
@@ -221,10 +240,11 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync: bool, yes: bool) -> ExitCode:
     """Remove all overrides of an environment.
 
-    Shows the rules and raw overrides, and asks for confirmation. They are removed in one change, which
-    `configdb-sync history undo last` reverses. Services keep their values until you run `configdb-sync deploy`.
+    Lists the rules and raw overrides, and asks for confirmation. The removal is recorded as a single change, which you
+    can revert with `configdb-sync history undo last`.
 
-    These are the first steps of "Uninstall" in the installation guide.
+    Services keep using the overridden values until you run `configdb-sync deploy`. Clear the overrides and deploy
+    before you uninstall the plugin. See "Uninstall" in the installation guide.
     """
     preview = env.overrides.clear(reason=reason, dry_run=True)
     if preview.change is None:
@@ -246,15 +266,21 @@ def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync
 @override.command("list", example="configdb-sync override list --node 2")
 @with_environment(*READ_SETTINGS, *READER_SETTINGS, min_id=0)
 @selection_options
-@click.option("--expiring", metavar="TIME", help="Only rules that have expired, or will by then: 7d or a date.")
+@click.option(
+    "--expiring",
+    metavar="TIME",
+    help="Show only rules that have expired or will expire by TIME, which is a date or a duration such as 7d.",
+)
 @click.option("--details", is_flag=True, help="Show each override's author, reason, and state on each node.")
 @show_secrets_option
 @table_options(OverrideList, _OVERRIDES)
 def list_overrides(env: Environment, *, details: bool, show_secrets: bool, output: TableOutput, **filters: Any) -> None:
     """List rules and raw overrides, with their state.
 
-    On each node an override is pending (the file does not have it yet), synced, deployed (the node was deployed
-    since), shadowed or blocked. A removed override is listed until its removal is deployed.
+    An override has a state on each node: pending (not yet in the node's files), synced (in the files), deployed
+    (applied by a deployment), shadowed (another value takes precedence) or blocked (cannot be applied).
+
+    A removed override remains in the list until its removal is deployed.
     """
     statuses = env.overrides.list(show_secrets=show_secrets, include_removed=True, **filters)
     if details and statuses and output.is_text:

@@ -1,4 +1,4 @@
-"""``configdb-sync override export`` and ``apply``: rules as a file under version control (U28)."""
+"""``configdb-sync override export`` and ``apply``: manage rules in a version-controlled file (U28)."""
 
 from __future__ import annotations
 
@@ -74,8 +74,12 @@ class ApplyOutput(msgspec.Struct):
     "export", cls=DocumentedCommand, example="configdb-sync override export --name cloud --output cloud.yaml"
 )
 @with_environment(*READ_SETTINGS)
-@file_option("--output", text="Write this file, with mode 0600.  [default: standard output]", allow_dash=True)
-@click.option("--name", metavar="NAME", help="The name that identifies the file's rules.  [default: a random name]")
+@file_option("--output", text="Write to FILE, with mode 0600.  [default: standard output]", allow_dash=True)
+@click.option(
+    "--name",
+    metavar="NAME",
+    help="A name for the file, used to track which rules it manages.  [default: a random name]",
+)
 @show_secrets_option
 def export_overrides(env: Environment, *, output: Path | None, name: str | None, show_secrets: bool) -> None:
     """Write all rules as an overrides file.
@@ -89,23 +93,27 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
         write_output_file(output, export.text, "--output")
         show_message(f"Wrote {format_count(len(export.rules), 'rule')} to {output}.")
     if export.variables:
-        show_note("Secrets are left out. Add --show-secrets, or set these variables before you apply the file:")
+        show_note("Secrets are omitted. Add --show-secrets, or set these variables before you apply the file:")
         show_notes(f"  {variable}" for variable in export.variables)
     if export.omitted:
         omitted_names = format_names(f"{address.key} {address.location}" for address in export.omitted)
-        show_notes([f"Raw overrides are left out: {omitted_names}"])
+        show_notes([f"Raw overrides are omitted: {omitted_names}"])
 
 
 def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
-    """Parse FILE before the settings are loaded. They depend on its environment, and --syntax-only needs none."""
+    """Add the FILE argument, and parse the overrides file before the settings are loaded.
+
+    The order matters because the settings depend on the environment that the file specifies. It also lets
+    ``--syntax-only`` work without any settings.
+    """
 
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
     @functools.wraps(command)
     def run(*, path: Path, environment: int | None, syntax_only: bool, **options: Any) -> ExitCode:
         if syntax_only and (not options["dry_run"] or options["exit_code"] or options["output_format"] != "text"):
             raise SettingsError(
-                "--syntax-only only checks the file's syntax",
-                hint="use it with --dry-run, and without --exit-code or --format",
+                "--syntax-only requires --dry-run, and cannot be combined with --exit-code or --format",
+                hint="to check the file's syntax, use --dry-run --syntax-only",
             )
         file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
         if syntax_only:
@@ -126,15 +134,18 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
 @_with_overrides_file
 @with_sync(*RULE_SETTINGS)
 @selection_options
-@target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
+@target_option("--all", "all_nodes", is_flag=True, help="Select all nodes, including nodes added later.")
 @click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
 @click.option(
-    "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."
+    "--force",
+    is_flag=True,
+    help="Take over existing rules even if their values differ from FILE."
+    " Also replace the rules document if it is damaged.",
 )
 @click.option(
-    "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Needs no ConfigDB and no secrets."
+    "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Does not require ConfigDB or secrets."
 )
-@click.option("--exit-code", is_flag=True, help="Exit with 10 if the rules differed from the file.")
+@click.option("--exit-code", is_flag=True, help="Exit with status 10 if the rules differed from FILE.")
 @reason_option
 @new_key_option
 @new_node_option
@@ -150,13 +161,16 @@ def apply_overrides(
     output_format: str,
     **options: Any,
 ) -> ExitCode:
-    """Set the rules of an overrides file.
+    """Apply the rules in an overrides file.
 
-    All entries are applied in one change, or none. The file takes over the rules that it declares, also from another
-    file or the command line. Other rules are named and left alone; if the file says that it is complete, they count
-    for --exit-code. If the file names an environment, that is the default for --env. FILE may be - for standard input.
+    All entries are applied atomically. Use - as FILE to read standard input. If FILE specifies an environment, that
+    environment is the default for --env.
 
-    A file for Fuel's openstack-config needs --all, --role or --node, and gives one rule per option.
+    FILE manages every rule that it declares, even if another file or a command set the rule first. Rules that FILE does
+    not manage are listed but not changed. They affect --exit-code only if FILE is marked as complete.
+
+    FILE can also be in Fuel's openstack-config format. Each option then becomes a rule, and you must select the nodes
+    with --all, --role or --node.
     """
     if sync and output_format != "text":
         raise SettingsError(
@@ -210,20 +224,20 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
     if result.expired_keys:
         yield f"The entry for {format_names(map(format_key, dict.fromkeys(result.expired_keys)))} has expired."
     if result.left_out:
-        yield "These entries are not service options, so they get no rule and stay in Fuel:"
+        yield "These entries are not service options, so they are not converted to rules and remain in Fuel:"
         yield from (f"  {format_key(key)}" for key in result.left_out)
     if rules := result.undeclared:
         pronoun = "them" if rules[1:] else "it"
         yield f"The file no longer declares {', '.join(map(str, rules))}; --prune removes {pronoun}."
     for manager in dict.fromkeys(map(describe_manager, result.unmanaged)):
         names = ", ".join(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
-        yield f"The file lacks {names}, set by {manager}."
+        yield f"The file does not declare {names} (set by {manager})."
     if names := format_names(f"{format_key([address.key])} {address.location}" for address in result.raw):
         yield f"The file cannot declare the raw override of {names}."
 
 
 def _format_total(result: ApplyResult, *, dry_run: bool) -> str:
-    # The history records a changed rule as one that is removed and one that is added, with the same ID.
+    # The history records a changed rule as a removal and an addition with the same rule ID.
     new_ids = {rule.id for rule in result.added_rules}
     old_ids = {rule.id for rule in result.removed_rules}
     takeover_text = f" ({len(result.takeovers)} taken over)" if result.takeovers else ""

@@ -1,4 +1,4 @@
-"""The options that the commands that change overrides share."""
+"""Command-line options shared by the commands that change overrides."""
 
 import functools
 from collections.abc import Callable
@@ -14,19 +14,21 @@ READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 RULE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *READER_SETTINGS)
 SYNC_ONLY_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
-_sync_option = click.option("--sync", is_flag=True, help="Then sync the nodes that the change concerns.")
-dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
-new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")
+_sync_option = click.option("--sync", is_flag=True, help="Sync the affected nodes after making the change.")
+dry_run_option = click.option("--dry-run", is_flag=True, help="Show the changes without making them.")
+new_key_option = click.option("--new-key", is_flag=True, help="Allow a key that no node contains or reads.")
 new_node_option = click.option(
-    "--new-node", is_flag=True, help="Accept a node or role that is not synced, or lacks the service."
+    "--new-node",
+    is_flag=True,
+    help="Allow a node or role that has not been synced yet, or that lacks the service whose option you set.",
 )
 change_type_option = click.option(
-    "--change-type", is_flag=True, help="Do not convert a value to the type of the one it replaces."
+    "--change-type", is_flag=True, help="Do not convert new values to the key's current type."
 )
 
 
 def with_sync(*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
-    """Like ``with_environment``, for a command that changes overrides: add and check ``--dry-run`` and ``--sync``."""
+    """Like ``with_environment``, but also add and validate the ``--dry-run`` and ``--sync`` options."""
 
     def decorate(function: F) -> F:
         @with_environment(*dict.fromkeys((*setting_names, *SYNC_ONLY_SETTINGS)), min_id=min_id, source=True)
@@ -44,7 +46,7 @@ def with_sync(*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
 
 
 def _check_sync_options(env: Environment, *, sync: bool, dry_run: bool) -> None:
-    """Raise ``ConfigDBSyncError`` if ``--sync`` cannot work, or if it is missing although another option needs it."""
+    """Validate ``--sync`` and the options that depend on it. Raises ``ConfigDBSyncError`` if they are invalid."""
     if sync and dry_run:
         raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")
     if sync:

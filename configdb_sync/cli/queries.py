@@ -51,7 +51,7 @@ _MAX_LISTED_NODES = 3
 
 
 class EffectiveKeyRow(KeyedOutput, frozen=True):
-    """A key with one of its masked values, and the nodes that have this value."""
+    """A key, one of its values, and the nodes that have this value. Secrets are masked."""
 
     data_source: str
     key: KeyPath
@@ -60,7 +60,7 @@ class EffectiveKeyRow(KeyedOutput, frozen=True):
 
 
 class StoredKeyRow(KeyedOutput, frozen=True):
-    """A key with one of its masked values, and the levels at which it is stored as a value or as an override."""
+    """A key, one of its values, and the levels at which this value or override is stored. Secrets are masked."""
 
     data_source: str
     key: KeyPath
@@ -116,25 +116,36 @@ _STORED_KEYS = Table(
 @click.option(
     "--merge",
     type=click.Choice([strategy.value for strategy in MergeStrategy]),
-    help="Hiera's merge behavior.  [default: first, but deep for configuration; with --explain, the readers']",
+    help="Hiera's merge behavior. Defaults to 'deep' for the key named 'configuration', and to 'first' for"
+    " other keys. With"
+    " --explain, defaults to the behavior of the tasks that read the key.",
 )
-@click.option("--explain", is_flag=True, help="Show the documents that have the key, and the tasks that may read it.")
+@click.option(
+    "--explain", is_flag=True, help="Show the documents that contain the key, and the tasks that may read it."
+)
 @target_option(
-    "--from", "files", type=click.Path(path_type=Path), metavar="DIR", help="Read these node trees instead of ConfigDB."
+    "--from",
+    "files",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Read the nodes' files from DIR instead of querying ConfigDB.",
 )
-@file_option("--hiera-yaml", "hiera_yaml", text="Use this hiera.yaml instead of the node's.")
+@file_option("--hiera-yaml", "hiera_yaml", text="Use FILE instead of the node's hiera.yaml.")
 @click.option("--class", "calling_class", metavar="NAME", help="The Puppet class that makes the lookup.")
 @click.option("--module", "calling_module", metavar="NAME", help="The Puppet module that makes the lookup.")
 @show_secrets_option
 @output_option(Explanation | Any)
 def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any) -> None:
-    """Print what Puppet on a node reads for a key.
+    """Print the value that Puppet reads for a key on a node.
 
-    Reads ConfigDB with all overrides or, with --from, the node's files. Data sources are searched in the order of the
-    node's hiera.yaml, or in Fuel's default order if that is unknown. Needs --node or --role; several nodes must read
-    the same value. Secrets are masked, also where they are interpolated.
+    Select the node with --node or --role. If you select several nodes, they must all have the same value.
 
-    For a service option that is not overridden, prints the value in the node's file, or else the service's default.
+    The value comes from ConfigDB and includes all overrides. With --from, it comes from the node's files instead. Data
+    sources are searched in the order defined in the node's hiera.yaml, or in Fuel's default order if that file is not
+    available. Secrets are masked, even when they are interpolated into other values.
+
+    If KEY is a service option that is not overridden, the command prints the value in the service's configuration file.
+    If the file does not set the option, the command prints the service's default.
     """
     lookup = env.lookup(key, **options)
     if lookup.explanation is None:
@@ -144,7 +155,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
         show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:
         show_json_with_hints(lookup.explanation, env.id, output_format)
-    # Not a note, because --quiet must not hide that the value is in doubt.
+    # Do not use show_note here, because --quiet must not hide a warning that the value may be wrong.
     show_escaped_lines((f"Hiera may give another result: {clause}." for clause in lookup.unevaluated), err=True)
     show_notes(lookup.notes)
     layers = lookup.explanation.layers if lookup.explanation else ()
@@ -159,14 +170,16 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @with_environment(*QUERY_SETTINGS, min_id=0)
 @selection_options
 @click.argument("pattern", type=check_bare_key)
-@click.option("--value", metavar="TEXT", help="Only keys with this value, in which * and ? are wildcards.")
+@click.option("--value", metavar="TEXT", help="Show only keys with this value. * and ? are wildcards.")
 @file_option(
-    "--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", allow_dash=True
+    "--value-file",
+    text="Search for the exact value in FILE, such as a secret. Use - for standard input.",
+    allow_dash=True,
 )
 @click.option(
     "--stored",
     is_flag=True,
-    help="Show the levels at which a key is stored; add `-c levels` to list them all.",
+    help="Show the levels at which a key is stored. Add `-c levels` to list every level instead of a count.",
 )
 @show_secrets_option
 @table_options(EffectiveKeyList | StoredKeyList, _EFFECTIVE_KEYS, _STORED_KEYS)
@@ -182,10 +195,13 @@ def find_keys(
 ) -> None:
     """Find keys and values on all nodes.
 
-    PATTERN matches any part of a key's dotted path, in either case. So `ntp` finds `external_ntp.ntp_list`, and `debug`
-    finds the service option `nova.conf:DEFAULT/debug`. It may contain ?, [...] and *, which matches dots too.
-    A mapping is one row: `rabbit.*` lists the keys in `rabbit`.
-    Without --show-secrets, secrets are masked, and match a value only exactly.
+    PATTERN is case-insensitive and matches any part of a key's dotted path. For example, `ntp` finds
+    `external_ntp.ntp_list`, and `debug` finds the service option `nova.conf:DEFAULT/debug`. You can use the wildcards
+    ?, [...] and *. The * wildcard also matches dots.
+
+    A mapping such as `rabbit` is shown as a single row. To list the keys inside it, search for `rabbit.*`.
+
+    Unless you add --show-secrets, secrets are masked, and a search by value finds a secret only on an exact match.
     """
     if value_file is not None:
         if value is not None:
@@ -195,7 +211,7 @@ def find_keys(
     search_result = search(pattern, value=value, exact=value_file is not None, **options)
     rows: list[Any] = [_build_row(match) for match in search_result.matches]
     if not rows and output.is_text:
-        # The value may be a secret, so it is not repeated.
+        # The value may be a secret, so it is not printed.
         show_note(f"No key in environment {env.id} matches {pattern}{'' if value is None else ' with that value'}.")
         if value is None:
             show_note("To search the values instead of the keys, run `configdb-sync find '*' --value VALUE`.")
@@ -213,8 +229,9 @@ def _explain_missing_option(pattern: str) -> str:
     example = f"nova.conf:DEFAULT/{pattern if pattern.isidentifier() else 'debug'}, if Nova has that option"
     option_key = format_option_key(key) or guess_option_key(key) or example
     return (
-        "A service option is found only while it is overridden. Read or set it as FILE:SECTION/OPTION, such as"
-        f" {option_key}. That works for the files of OpenStack's services, but not for those of MySQL or RabbitMQ."
+        "This command finds a service option only if it is overridden."
+        " To read or set an option, write it as FILE:SECTION/OPTION, such as"
+        f" {option_key}. This syntax works for OpenStack services, but not for MySQL or RabbitMQ."
     )
 
 
@@ -246,7 +263,7 @@ def _format_option(option: ExplainedOption) -> Iterator[str]:
     elif option.origin == "default":
         yield f"The file on node {option.node} does not set it. The service's default is {format_value(option.value)}"
     if option.problem:
-        yield f"The service could not be asked: {option.problem}."
+        yield f"The service could not be queried: {option.problem}."
     if option.type:
         yield f"Type: {option.type}"
     if option.help:
@@ -259,15 +276,15 @@ def _format_result(result: Explanation | OtherResult) -> str:
 
 def _format_readers(explanation: Explanation) -> Iterator[str]:
     if explanation.readers is None:
-        yield "The readers are unknown; give --manifests to find them."
+        yield "To see which tasks read the key, give --manifests."
     elif not explanation.readers:
-        yield "No reader found among the node's tasks."
+        yield "None of the node's tasks was found to read the key."
     for merge, tasks in explanation.group_readers().items():
         yield f"Tasks that may read it by {merge.label}: {', '.join(tasks)}"
     if explanation.is_globals_input:
-        yield "It is an input of Fuel's globals task, which must run before the keys derived from it change."
+        yield "Fuel's globals task derives other keys from this key. They change only after that task runs."
     if explanation.derived_readers:
-        yield f"Further tasks that may read those keys: {', '.join(explanation.derived_readers)}"
+        yield f"Other tasks that may read the derived keys: {', '.join(explanation.derived_readers)}"
     if explanation.unscanned:
         first_reason, *other_reasons = explanation.unscanned
         remainder = f" (and {len(other_reasons)} more; see --format json)" if other_reasons else ""

@@ -1,4 +1,4 @@
-"""The commands ``plan``, ``sync`` and ``approve``."""
+"""The ``plan``, ``sync`` and ``approve`` commands."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _report_option = file_option("--report", text="Also write the result to FILE, wh
 
 
 def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Add ``--accept-node`` and ``--accept-configdb``. The command receives the chosen side as ``accept``."""
+    """Add ``--accept-node`` and ``--accept-configdb``, passed as ``accept="node"`` or ``accept="configdb"``."""
 
     @click.option("--accept-node", is_flag=True, help="Resolve ambiguous changes in favor of the node.")
     @click.option("--accept-configdb", is_flag=True, help="Resolve ambiguous changes in favor of ConfigDB.")
@@ -55,7 +55,11 @@ def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _stage_option(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Add ``--stage``. The command receives a ``StageTask`` as ``task``, which also handles its errors."""
+    """Add the ``--stage`` option.
+
+    If the option is given, the command receives a ``StageTask`` as ``task``, and that object handles the command's
+    errors.
+    """
 
     @click.option(
         "--stage",
@@ -79,7 +83,7 @@ def _stage_option(function: Callable[..., Any]) -> Callable[..., Any]:
 @output_option(PlanOutput, formats=_FORMATS)
 @_report_option
 @click.option("--summary", is_flag=True, help="Group the changes that several nodes have in common.")
-@click.option("--exit-code", is_flag=True, help="Exit with 10 if there are changes to make.")
+@click.option("--exit-code", is_flag=True, help="Exit with status 10 if there are changes to make.")
 def plan(
     env: Environment,
     *,
@@ -93,7 +97,7 @@ def plan(
 ) -> ExitCode:
     """Show what `sync` would change.
 
-    Lists what would be uploaded and written. Changes nothing.
+    Lists the changes that a sync would upload to ConfigDB and write to the nodes, without making them.
     """
     if summary and output_format == "json":
         raise SettingsError("--summary cannot be combined with --format json", hint="JSON always lists every node")
@@ -113,7 +117,7 @@ def plan(
 @_accept_options
 @output_option(ReportOutput, formats=_FORMATS)
 @_report_option
-@click.option("--digest", metavar="DIGEST", help="Apply exactly the plan with this digest, or nothing.")
+@click.option("--digest", metavar="DIGEST", help="Sync only if the changes exactly match the plan with this digest.")
 @click.option("--verbose", is_flag=True, help="List the changes by node, and show all notes.")
 def sync(
     env: Environment,
@@ -129,8 +133,8 @@ def sync(
 ) -> ExitCode:
     """Upload the nodes' settings and write their files.
 
-    Uploads what changed on the nodes, then writes the effective data into their files. Changes that remove too many
-    keys are withheld until you allow them with `approve`.
+    Uploads changed settings from the nodes to ConfigDB, and then writes the effective data, which includes the
+    overrides, to the nodes' files. Changes that remove too many keys are withheld until you allow them with `approve`.
     """
     writer = ResultWriter(output_format, report, brief=not verbose)
     return execution.sync(env, writer, task, node=node, role=role, accept=accept, digest=digest)
@@ -142,13 +146,14 @@ def sync(
 def approve(session: Session, *, digest: str) -> None:
     """Approve unsafe changes by their digest.
 
-    `plan` and `sync` print the digest when they withhold changes. The next sync or deployment that finds exactly these
-    changes applies them, once.
+    When `plan` or `sync` withholds unsafe changes, it prints a digest that identifies them. After you approve the
+    digest, the next sync or deployment that finds exactly the same changes applies them. An approval can be used only
+    once.
     """
     change_count = Workspace.from_session(session).approve(digest)
     if change_count is None:
         show_message(f"Approved digest {digest}. No sync has withheld these changes yet.")
-        show_note("The sync must select the same nodes as the plan that printed the digest.")
+        show_note("For the approval to apply, sync the same nodes that you selected for the plan.")
     else:
         show_message(f"Approved {format_count(change_count, 'change')}.")
     show_note(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

@@ -44,7 +44,7 @@ def build_schema() -> dict[str, Any]:
 
 
 def iter_output_types(command: click.Command, *path: str) -> Iterator[tuple[str, Any]]:
-    """Yield the full name and the output type of each command in a tree that declares one."""
+    """Recursively yield ``(full command name, output type)`` for each command that declares an output type."""
     for parameter in command.params:
         if isinstance(parameter, FormatOption):
             yield " ".join(path), parameter.output_type
@@ -56,13 +56,13 @@ def iter_output_types(command: click.Command, *path: str) -> Iterator[tuple[str,
 
 
 def _split_union(output_type: Any) -> tuple[Any, ...]:
-    # msgspec only handles unions of tagged structs, and the outputs of one command need no tag.
+    # Handle each member separately, because msgspec only supports unions of tagged structs, and these are untagged.
     is_union = typing.get_origin(output_type) in {typing.Union, types.UnionType}
     return typing.get_args(output_type) if is_union else (output_type,)
 
 
 def _add_version_property(schema: dict[str, Any]) -> dict[str, Any]:
-    """Return the schema of a type with the field that ``show_json`` adds."""
+    """Return a copy of the schema that includes the ``version`` field, which ``show_json`` adds to all output."""
     return schema | {
         "properties": schema["properties"] | {"version": {"const": OUTPUT_VERSION}},
         "required": sorted({"version", *schema["required"]}),

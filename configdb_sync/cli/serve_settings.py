@@ -1,4 +1,4 @@
-"""Read the options of a service's command from its section in the settings file (U3)."""
+"""Read a service's command-line options from the ``services`` section of the settings file (U3)."""
 
 from __future__ import annotations
 
@@ -23,10 +23,14 @@ _EXCLUDED_PARAMETERS = frozenset(
 
 
 def with_service_options(service: str, *, only_with: str | None = None, exclude: str | None = None) -> Callable[[F], F]:
-    """Fill in a command's omitted options from the settings file. Apply it directly below ``with_session``.
+    """Fill in a command's omitted options from the settings file.
 
-    With ``only_with``, this happens only if that flag is given. The option named by ``exclude`` is never filled in,
-    because it configures the systemd unit rather than the command.
+    Apply this decorator directly below ``with_session``.
+
+    Args:
+        service: The service's name in the ``services`` section.
+        only_with: The name of a flag. If set, options are filled in only when the user passes that flag.
+        exclude: An option that is never filled in, because it configures the systemd unit rather than the command.
     """
 
     def decorate(function: F) -> F:
@@ -68,7 +72,8 @@ def parse_service_options(command: click.Command, service: str, section: Mapping
             continue
         if name not in parameters_by_name:
             valid_names = ", ".join(sorted({ENABLED_KEY, *map(str, parameters_by_name)}))
-            # Unlike other parts of the file, a service's section holds no password that the name could be a part of.
+            # The name is safe to print. Elsewhere in the file, an unknown name could be part of a mistyped password,
+            # but service sections do not contain passwords.
             raise SettingsError(f"services.{service} has an unknown option {name!r}", hint=f"use one of {valid_names}")
         parameter, setting_path = parameters_by_name[name], f"services.{service}.{name}"
         parse_value = functools.partial(_parse_yaml_value, parameter.type)
@@ -81,7 +86,10 @@ def parse_service_options(command: click.Command, service: str, section: Mapping
 
 
 def _parse_yaml_value(parameter_type: click.ParamType[Any], value: Any) -> Any:
-    """Return a YAML value if its type suits the parameter. click would silently convert a value of the wrong type."""
+    """Check that a YAML value has the right type for a parameter, and return the value.
+
+    Without this check, click would silently convert a value of the wrong type.
+    """
     if isinstance(parameter_type, click.types.BoolParamType):
         return parsers.parse_bool(value)
     is_numeric = isinstance(parameter_type, (click.types.IntParamType, click.types.FloatParamType))

@@ -1,4 +1,4 @@
-"""The shell's side of completion: the bash script, and the handling of its requests."""
+"""Tab completion for bash."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ COMPLETION_VARIABLE = "_CONFIGDB_SYNC_COMPLETE"
 
 @add_completion_class
 class PortableBashComplete(BashComplete):
-    """Completion for bash 4.2, which Fuel masters run. click's own needs 4.4 and mishandles ``=`` in words."""
+    """Tab completion that works with bash 4.2, the version on Fuel masters.
+
+    click's built-in completion requires bash 4.4, and mishandles words that contain ``=``.
+    """
 
     source_template: ClassVar[str] = """\
 %(complete_func)s() {
@@ -35,7 +38,7 @@ complete -F %(complete_func)s %(prog_name)s
         return self.source_template % self.source_vars()
 
     def get_completion_args(self) -> tuple[list[str], str]:
-        """Return the complete words and the word to complete."""
+        """Return the arguments that were already typed, and the partial word at the cursor."""
         line = os.environ.get("COMP_LINE", "")
         words = split_arg_string(line)[1:]
         incomplete = "" if not words or line[-1:].isspace() else words.pop()

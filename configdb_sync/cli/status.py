@@ -69,10 +69,14 @@ _ENVIRONMENTS = Table(
 
 @command("status", example="configdb-sync status --env 1 --html status.html")
 @with_session(*CONNECTION_SETTINGS, *READER_SETTINGS, "levels")
-@env_option("Only this environment.  [default: the setting env, else all]", required=False)
-@file_option("--html", "html_file", text="Also write a page with nodes, runs and documents to FILE (mode 0600).")
+@env_option("Show only this environment.  [default: the env setting, or all environments]", required=False)
+@file_option(
+    "--html", "html_file", text="Also write an HTML status page with nodes, runs and documents to FILE (mode 0600)."
+)
 @click.option(
-    "--exit-code", is_flag=True, help="Exit with 3 for an error or a failed run, and 10 for findings or pending keys."
+    "--exit-code",
+    is_flag=True,
+    help="Exit with status 3 if there is an error or a failed run, or 10 if there are findings or pending keys.",
 )
 @table_options(StatusOutput, _ENVIRONMENTS)
 def status(
@@ -85,9 +89,11 @@ def status(
 ) -> ExitCode:
     """Show the status of environments and their nodes.
 
-    Counts all nodes, those that have failed or drifted, and those from which a sync has recently uploaded an edit. Also
-    shows the number of open findings, which `configdb-sync watch --last` lists, and how many overridden keys are
-    pending, not deployed yet, and deployed. A key counts once per node.
+    For each environment, shows the number of nodes, and how many are failed, drifted or edited. A node is shown as
+    edited if a sync recently uploaded a manual edit from it.
+
+    Also shows the number of open findings, and how many overridden keys are pending, not yet deployed, or deployed.
+    Each key is counted once per node. To list the findings, run `configdb-sync watch --last`.
     """
     export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
     output.show(StatusOutput(export.summaries), empty_message="No environment has a status yet.")
@@ -104,7 +110,7 @@ def status(
 
 
 def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
-    """Yield what is behind an environment's row, starting with the failures."""
+    """Yield notes that explain an environment's row in the status table, starting with the failures."""
     if environment.status in {"ERROR", "DELETED"}:
         yield f"{environment.status_details}."
     if environment.has_failed_run and environment.last_run is not None:
@@ -112,11 +118,14 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
         run_id = run.id[:SHORT_RUN_ID_LENGTH]
         yield f"the last run ended with {run.outcome}. Run `configdb-sync history show {run_id}`."
     if node_ids := environment.nodes.drifted:
-        yield f"files on {format_node_ids(node_ids)} need a decision. See `configdb-sync plan`."
+        yield (
+            f"files on {format_node_ids(node_ids)} have changed, and you must choose which values to keep."
+            " See `configdb-sync plan`."
+        )
     if node_ids := environment.nodes.edited:
         yield (
             f"in the last seven days, a sync uploaded edits from {format_node_ids(node_ids)}."
-            " `configdb-sync node restore --dry-run` shows those that can be undone."
+            " `configdb-sync node restore --dry-run` shows which edits can be undone."
         )
 
 
@@ -126,7 +135,10 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
         yield f"Environment {environment_id}: files were changed on nodes. {describe_drift_choices(environment_id)}"
     for finding in export.findings:
         if finding.kind is FindingKind.VALUE_FAILED:
-            note = f"Environment {finding.environment}: {finding.text}. No further node gets it; {FAILURE_HINT}."
+            note = (
+                f"Environment {finding.environment}: {finding.text}. The change will not be applied to more nodes;"
+                f" {FAILURE_HINT}."
+            )
             yield add_environment(note, finding.environment)
         elif finding.kind in {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED}:
             yield f"Environment {finding.environment}: {finding.text}."
@@ -148,7 +160,8 @@ def _explain_undeployed_keys(export: StatusExport) -> None:
 def _explain_missing_status(export: StatusExport) -> None:
     for environment_id in export.unlisted_ids:
         show_note(
-            f"Environment {environment_id} is in ConfigDB, but has not been synced with this state directory, or its"
+            f"Environment {environment_id} is in ConfigDB, but has no status."
+            " Either it has not been synced with this state directory, or its"
             " tenant is marked for deletion."
         )
     for environment in export.environments:

@@ -50,11 +50,11 @@ class Table:
     truncate: Collection[str] = ()
     """The columns that may be shortened to fit the terminal. Never list an ID here."""
     formatters: Mapping[str, Callable[[Any], str]] = field(default_factory=dict)
-    """Functions from a row to the text of a cell, by column. They apply to the default table only."""
+    """Maps a column to a function that formats the cell for a row. Used only for the default table."""
     headings: Mapping[str, str] = field(default_factory=dict)
     """Shorter headings for the default table, by column."""
     omit_if_empty: Collection[str] = ()
-    """The default columns that are left out if no row has a value for them."""
+    """The default columns that are omitted if they are empty in every row."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -94,9 +94,12 @@ class TableOutput:
         return self.format not in {"table", "csv", *DATA_FORMATS} and not self.columns
 
     def show(self, output: Any, *, rows: Iterable[Any] | None = None, empty_message: str | None = None) -> None:
-        """Print a command's output. Tables and CSV have only its list, or ``rows`` if that list is not flat.
+        """Print a command's output in the selected format.
 
-        In text format, ``empty_message`` is printed instead of a table without rows.
+        Args:
+            output: The output object. The table and CSV formats show only the list in its ``Table.list_field``.
+            rows: Rows to show instead of that list, for output that is nested.
+            empty_message: The message to print instead of an empty table in text format.
         """
         if self.format in DATA_FORMATS and not self.columns:
             show_json(output, self.format)
@@ -124,7 +127,7 @@ class TableOutput:
 def table_options(output_type: Any, *tables: Table, text_formats: Sequence[str] = ("text",)) -> Callable[[F], F]:
     """Add ``--format`` and ``--column`` to a command, which receives them as a ``TableOutput`` named ``output``.
 
-    A command with several ``tables`` gets the first, and selects another with ``dataclasses.replace``.
+    The first of ``tables`` is the default. The command can select another table with ``dataclasses.replace``.
     """
     all_columns = tuple(dict.fromkeys(column for table in tables for column in table.columns))
 
@@ -151,14 +154,18 @@ def table_options(output_type: Any, *tables: Table, text_formats: Sequence[str] 
 def format_table(
     headings: Sequence[str], rows: Iterable[Sequence[Any]], *, truncate: Collection[str] = (), fit: bool = True
 ) -> list[str]:
-    """Return a heading line and one line per row.
+    """Format a table, and return its lines.
 
-    The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal. Other cells
-    are IDs and are never shortened. Every cell starts under its heading, so after an ID that is wider than its column,
-    the row continues on a second line, as in the output of ``df``. An ID that would not fit the terminal there gets a
-    line to itself. It is never split, so that it can be copied.
+    Columns that are not in ``truncate`` are treated as IDs. An ID is never shortened or split, so that it can be
+    copied. If an ID is wider than its column, the row continues on a second line, as in the output of ``df``. If an ID
+    would extend past the edge of the terminal, it is printed on a separate line.
 
-    Without ``fit``, the table is a regular grid of any width. So it is in a pipe, where ``grep`` needs whole rows.
+    Args:
+        headings: The column headings.
+        rows: The cell values for each row.
+        truncate: The headings of the columns that may be shortened. The widest column is shortened first.
+        fit: Whether to fit the table to the terminal. In a pipe, the width is never limited, because ``grep`` needs
+            each row on one line.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
@@ -181,7 +188,7 @@ def format_table(
 
 
 def _lay_out_row(cells: Sequence[str], column_widths: Sequence[int], max_width: int) -> list[str]:
-    """Return the lines of one row. There are several only if a cell is wider than its column."""
+    """Lay out a table row. The row spans several lines only if a cell is wider than its column."""
     from rich.cells import cell_len  # Deferred: most commands print no table.
 
     lines = [""]
@@ -209,12 +216,12 @@ def _compute_column_widths(
 ) -> list[int]:
     """Return the width of each column, given the lengths of its cells.
 
-    A text that is wider than its column is truncated, and an ID overflows onto another line. The steps give up more
-    and more until the table fits, but no column becomes narrower than its heading.
+    The columns are narrowed in increasingly aggressive steps until the table fits. A column is never narrower than its
+    heading. Text that does not fit its column will be truncated, whereas an ID will overflow onto another line.
     """
 
     def choose_widths(text_widths: Iterable[int], id_widths: Iterable[int]) -> list[int]:
-        """Take each column's width from the argument for its kind."""
+        """Use ``text_widths`` for the columns that can be truncated, and ``id_widths`` for the ID columns."""
         columns = zip(headings, is_truncatable, text_widths, id_widths, strict=False)
         return [
             max(len(heading), text_width if is_text else id_width) for heading, is_text, text_width, id_width in columns
@@ -230,7 +237,7 @@ def _compute_column_widths(
     if sum(widths) <= available_width:
         return widths
 
-    # The longest twentieth of the IDs overflows first, so that a rare wide ID takes no space from the other columns.
+    # Let the longest 5% of the IDs overflow first, so that a few wide IDs do not take space from other columns.
     widths = choose_widths(full_widths, map(_compute_95th_percentile, column_lengths))
     widths = shrink(widths, text_to=_READABLE_COLUMN_WIDTH, ids_to=widths)
 
@@ -253,7 +260,7 @@ def _compute_95th_percentile(lengths: Sequence[int]) -> int:
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:
-    """Return the width that fits nine in ten IDs of ordinary length, but at least a quarter of all IDs."""
+    """Return a column width that fits 90% of the ordinary-length IDs, and at least 25% of all IDs."""
     ordinary_lengths = sorted(length for length in lengths if length <= _ORDINARY_ID_LENGTH)
     upper_decile = ordinary_lengths[len(ordinary_lengths) * 9 // 10] if ordinary_lengths else 0
     lower_quartile = sorted(lengths)[len(lengths) // 4] if lengths else 0
@@ -308,7 +315,10 @@ def _format_cell(value: JsonOrAbsent) -> str:
 
 
 def _read_cells(row: Any, columns: Sequence[str], *, keep_datetimes: bool = False) -> list[tuple[str, JsonOrAbsent]]:
-    """Return each column with its value in a row, or with ``ABSENT``. A key path is formatted in Puppet's syntax."""
+    """Return ``(column, value)`` pairs for a row.
+
+    The value is ``ABSENT`` if the row does not have that field. Key paths are formatted in Puppet's syntax.
+    """
     fields = msgspec.to_builtins(row, builtin_types=(datetime,) if keep_datetimes else ())
     cells = []
     for column in columns:
@@ -329,7 +339,7 @@ def _list_columns(type_info: msgspec.inspect.Type) -> list[str]:
     columns = [tag_field] if tag_field else []
     for field_info in type_info.fields:
         if field_info.name in KeyedOutput.__struct_fields__:
-            continue  # The column "key" has the same text.
+            continue  # This field would duplicate the "key" column.
         name = field_info.encode_name
         columns += [f"{name}.{column}" for column in _list_columns(field_info.type)] or [name]
     return columns

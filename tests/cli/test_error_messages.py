@@ -154,7 +154,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("config get --env 1 --level nodes=22 -r globals -k debug", USAGE, "node", "'22'", "did you mean 2?"),
     ("lookup debug --env 1 --node node-22", USAGE, "node", "'node-22'", "did you mean node-2"),
     ("find debug --env 1 --node 22", USAGE, "node", "'22'", "did you mean 2?"),
-    ("find debug --env 1 --node ''", USAGE, "--node", "names no node", "at least one name"),
+    ("find debug --env 1 --node ''", USAGE, "--node", "does not specify a node", "at least one name"),
     ("diff --env 1 --node 2", USAGE, "--node", "2", "at least two"),
     ("diff --env 1,2,3", USAGE, "--env", "'1,2,3'", "--env 1,2"),
     ("diff --env 1,1 --node 1,2", USAGE, "--node", "two environments", "--role"),

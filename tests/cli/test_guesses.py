@@ -113,7 +113,7 @@ def test_tables_match_the_commands() -> None:
         ("history list --xyzzy", "Its options are: --env"),
         ("history list --key debug", "with grep"),
         ("status --html", "configdb-sync status --html"),
-        ("uninstall", 'under "Uninstall"'),
+        ("uninstall", 'see "Uninstall"'),
         ("status --nodes", "`configdb-sync watch` checks each node"),
         ("override extend debug --for 1d", "replaces its expiry"),
         ("tenant assign acme --env 7", "tenant move admin DESTINATION"),
@@ -278,7 +278,7 @@ def test_change_below_a_file_that_keeps_the_key_is_not_shown_as_one(example: Com
     example("sync")
     for arguments in (("set", "debug=true"), ("unset", "debug")):
         output = " ".join(example("override", *arguments, "--role", "compute").out.split())
-        assert "Changes on node 2: = debug: stays as it is in override/common" in output
+        assert "Changes on node 2: = debug: unchanged, because Hiera finds the key in override/common" in output
         assert "Changes on node 3: ~ debug: " in output
 
 
@@ -291,6 +291,7 @@ def test_change_that_a_merge_or_the_globals_task_passes_on_is_shown(example: Com
         output = example("override", "set", assignment, "--node", 3, "--data-source", "astute", "--dry-run").out
         assert " -> " in output
         assert "stays" not in output
+        assert "unchanged, because" not in output
 
 
 @pytest.mark.slow
@@ -336,8 +337,8 @@ def test_mistaken_scope_or_value_gets_the_right_spelling(example: CommandLine, t
     for line, fix in {
         "override set debug=true --node all": "give --all",
         "override set debug=true --role all": "give --all",
-        "override set debug=true --role 2": "give --node 2",
-        "lookup debug --node compute": "give --role compute",
+        "override set debug=true --role 2": "use --node 2",
+        "lookup debug --node compute": "use --role compute",
         "override unset debug --all": "give --role compute",
         "override unset * --all": "`configdb-sync override clear",
         "override set external_ntp.ntp_list=[a, b] --all": "KEY='[a, b]'",
@@ -360,7 +361,7 @@ def test_mistaken_scope_or_value_gets_the_right_spelling(example: CommandLine, t
 def test_second_cloud_with_the_same_environment_id_gets_a_warning(cli: CommandLine, tmp_path: Path) -> None:
     for node_ids, is_warned in (("12", False), ("23", False), ("45", True)):
         result = cli("sync", "--from", create_node_trees(tmp_path / node_ids, *node_ids))
-        assert ("its own --state" in result.out + result.err) == is_warned
+        assert ("a separate --state" in result.out + result.err) == is_warned
 
 
 def test_new_key_file_comes_with_the_line_that_uses_it(cli: CommandLine, tmp_path: Path) -> None:
@@ -374,7 +375,7 @@ def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_pa
     example("admin", "backup", tmp_path / "backup.tgz")
     example("override", "set", "rabbit.user=second", "debug=true", "--all", "--sync")
     output = example("admin", "restore", tmp_path / "backup.tgz", "--replace").out
-    assert ("gets the backup's value" in output, "keeps its value until you decide" in output) == (True, True)
+    assert ("applies the overrides in the backup" in output, "unchanged until you choose" in output) == (True, True)
     assert example("sync").code == ExitCode.PARTIAL
     for key, value in (("rabbit.user", "first"), ("debug", True)):
         assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value
@@ -384,8 +385,8 @@ def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_pa
 def test_rule_that_is_set_again_without_its_reason_says_so(example: CommandLine) -> None:
     command = ("override", "set", "debug=true", "--all", "--for")
     example(*command, "1h", "--reason", "ticket 7")
-    assert "drops" not in example(*command, "2h", "--reason", "ticket 7").out
-    assert "drops the earlier reason" in example(*command, "3h").out
+    assert "discards" not in example(*command, "2h", "--reason", "ticket 7").out
+    assert "discards the previous reason" in example(*command, "3h").out
 
 
 @pytest.mark.slow

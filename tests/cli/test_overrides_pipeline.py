@@ -68,7 +68,8 @@ class Runner:
         ci_variables |= {"CONFIGDB_TOKEN": str(self.directory / "variable")}
         variables = pipeline.pop("variables") | {"CONFIGDB_SYNC_CONFIGDB": self.url}
         ci_variables |= {name: ci_variables.get(text.removeprefix("$"), text) for name, text in variables.items()}
-        setup_script = pipeline.pop("default")["before_script"]
+        # Skip the installation, which needs the network. The jobs use the command under test instead.
+        setup_script = [line for line in pipeline.pop("default")["before_script"] if not line.startswith("pip install")]
         results = {}
         for name, job in pipeline.items():
             if any(is_condition_true(rule["if"], ci_variables) for rule in job["rules"]):
@@ -153,4 +154,4 @@ def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> N
     assert runner("push")["apply"].code == ExitCode.OK
     code, output = runner("schedule")["drift"]
     assert code == ExitCode.DRIFT, output
-    assert "lacks the rule on max_retries" in output
+    assert "does not declare the rule on max_retries" in output

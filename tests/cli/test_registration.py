@@ -123,7 +123,7 @@ def test_service_with_another_name_is_reused(cli: CommandLine, keystone: peer.Ke
     keystone.request("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})
     assert "service tuning-box of type config: unchanged" in register(cli).out
     # A name applies only to a new service, which must not go unmentioned (F11).
-    assert "it keeps its name; to call it mine" in register(cli, "--service-name", "mine").out
+    assert "not renamed; to rename it to mine" in register(cli, "--service-name", "mine").out
     for _ in range(2):
         keystone.request("POST", "/services", {"service": {"type": "config", "name": "more"}})
     result = register(cli, "--service-name", "more")

@@ -239,7 +239,7 @@ def test_fingerprints_of_a_newer_version_are_refused(machine: FakeMachine) -> No
         ("policy_file: ROOT/missing", "does not exist"),
         ("policy_file: ROOT/tmp/policy.yaml", "protects /tmp"),
         ("usage_log: ROOT/etc/usage.log", "protects /etc"),
-        ("usage_log: ROOT/read-only/usage.log", "without root's privileges"),
+        ("usage_log: ROOT/read-only/usage.log", "cannot bypass file permissions"),
         ("usage_log: ROOT/bin", "is a directory"),
         ("usage_log: usage.log", "relative path"),
     ],
@@ -427,7 +427,7 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     """F7: the operator edits no file, and the command rewrites none of the operator's."""
     settings_text = master.settings_file.read_text()
     output = run_admin("status-page")
-    assert output.startswith("The status page is at https://10.20.0.2:8083/status\nSign in with your user")
+    assert output.startswith("The status page is at https://10.20.0.2:8083/status\nSign in with your Fuel UI user")
     assert "iptables -A ext-filter-input -p tcp --dport 8083 -j ACCEPT" in output
     assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("enable", "start")]
     assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:8083/status/environments/5"]
@@ -455,7 +455,7 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     [
         ("watch: {enabled: false}", "services.watch.enabled"),
         ("watch: {text_file: /srv/missing/watch.prom}", "does not exist"),
-        ("tenants: {enabled: true}", "no fixed HTTPS address"),
+        ("tenants: {enabled: true}", "and a fixed HTTPS address"),
     ],
 )
 def test_refused_status_page_changes_nothing(master: FakeMachine, nailgun: Nailgun, services: str, reason: str) -> None:
@@ -519,7 +519,7 @@ def test_one_command_turns_the_api_on_and_off(master: FakeMachine, master_keysto
     assert master.pop_calls() == [f"enable {CONFIGDB}", f"start {CONFIGDB}"]
 
     assert "api-172.16.0.2.crt" in run_admin("api", "--listen", "172.16.0.2:9082")
-    assert "no fixed HTTPS address" in run_admin("api", "--listen", "127.0.0.1:9082", code=ExitCode.USAGE)
+    assert "and a fixed HTTPS address" in run_admin("api", "--listen", "127.0.0.1:9082", code=ExitCode.USAGE)
     run_admin("api")
     assert list_catalog_urls(master_keystone) == ["https://172.16.0.2:9082"] * 3
     for _ in range(2):

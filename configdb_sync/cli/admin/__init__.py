@@ -6,19 +6,19 @@ from configdb_sync.cli.help import CommandTable, LazyGroup
 
 COMMANDS: CommandTable = {
     "Data": {
-        "backup": ("admin.backup.backup", "Save the state to a file."),
-        "restore": ("admin.backup.restore", "Restore the state from a file."),
+        "backup": ("admin.backup.backup", "Back up the databases, tokens and keys to a file."),
+        "restore": ("admin.backup.restore", "Restore the databases, tokens and keys from a backup."),
         "dump": ("admin.dump.dump", "Export an environment to files."),
         "load": ("admin.dump.load", "Import an environment from a dump."),
         "encryption": ("admin.encryption.encryption", "Manage the keys that encrypt the databases."),
     },
     "Setup": {
-        "status-page": ("admin.status_page.status_page", "Turn on the status page and the watch on a Fuel master."),
-        "api": ("admin.configdb_api.api", "Turn on the ConfigDB API for other tools on a Fuel master."),
+        "status-page": ("admin.status_page.status_page", "Enable the status page and drift checks on a Fuel master."),
+        "api": ("admin.configdb_api.api", "Enable the ConfigDB API for other tools on a Fuel master."),
         "services": ("admin.services.services", "Manage the systemd services on this machine."),
         "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),
         "hiera-backend": ("admin.hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),
-        "finish-nodes": ("admin.new_nodes.finish_nodes", "Check the nodes after a deployment by Fuel."),
+        "finish-nodes": ("admin.new_nodes.finish_nodes", "Check the nodes after a Fuel deployment."),
     },
 }
 

@@ -20,11 +20,13 @@ _file_argument = click.argument("file", type=NamedPath(dir_okay=False))
 @_file_argument
 @with_session(*STATE_SETTINGS)
 def backup(session: Session, *, file: Path) -> None:
-    """Save the state to a file.
+    """Back up the databases, tokens and keys to a file.
 
-    Writes the databases, tokens and keys to FILE, which must not exist. This is safe while services and runs are
-    active. FILE contains passwords and is readable only by its owner. The settings file is not included.
-    If the state is damaged, the command fails and writes no FILE.
+    FILE must not exist yet. It will contain passwords, so only its owner can read it. The settings file and the
+    encryption key file are not included.
+
+    You can create a backup while services and syncs are running. If any of the data is damaged, the command fails
+    without creating FILE.
     """
     manifest = create_backup(session, file)
     show_message(f"Created {file} with {', '.join(manifest.parts) or 'no files'}.")
@@ -32,14 +34,14 @@ def backup(session: Session, *, file: Path) -> None:
 
 
 @command("restore", example="configdb-sync admin restore /var/backups/configdb-sync.tgz")
-@click.option("--replace", is_flag=True, help="Overwrite the existing state.")
+@click.option("--replace", is_flag=True, help="Overwrite the existing databases, tokens and keys.")
 @_file_argument
 @with_session(*STATE_SETTINGS, "wait", needs_state=False)
 def restore(session: Session, *, file: Path, replace: bool) -> None:
-    """Restore the state from a file.
+    """Restore the databases, tokens and keys from a backup.
 
-    The backup FILE is verified completely before anything is changed. A damaged database is kept in the state
-    directory, and can only be replaced while the services are stopped.
+    The whole backup FILE is verified before anything is changed. To replace a damaged database, you must stop the
+    configdb-sync services first. A copy of the damaged database is kept in the state directory.
     """
     result = restore_backup(session, file, replace=replace)
     manifest = result.manifest
@@ -51,18 +53,20 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
             " clear text, so delete them when you no longer need them."
         )
     show_message(
-        "A key that the backup overrides, such as a password, gets the backup's value with the next sync or deployment."
-        " One that was first overridden later keeps its value until you decide."
-        " `configdb-sync plan` shows both. Tokens that were replaced since then are valid again."
+        "The next sync or deployment applies the overrides in the backup, including any old passwords."
+        " If a key was first overridden after the backup was made, it remains unchanged until you choose"
+        " which value to keep."
+        " Run `configdb-sync plan` to see the affected keys. Tokens that were replaced after the backup are"
+        " valid again."
     )
     show_message(
-        "If you use the services, run `configdb-sync admin services apply` so that they use the restored state."
+        "If you use the systemd services, run `configdb-sync admin services apply` so that they use the restored data."
     )
     _show_external_database_hints(manifest, "restored", "pg_restore -d NAME FILE")
 
 
 def _show_external_database_hints(manifest: BackupManifest, action: str, suggested_command: str) -> None:
-    """Explain how to back up or restore the databases on a server, which a backup file does not contain."""
+    """Explain how to back up or restore the PostgreSQL databases, which a backup file does not contain."""
     for name, url in manifest.external_databases.items():
         label = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
         show_message(f"The {label} at {url} was not {action}. For that database, use `{suggested_command}`.")

@@ -22,9 +22,9 @@ from configdb_sync.operations.services.presets import CONFIGDB_API
 
 @click.command("api", cls=DocumentedCommand, example="configdb-sync admin api")
 @listen_option("the API", CONFIGDB_API.default_port)
-@click.option("--disable", is_flag=True, help="Turn the API off, and remove it from the catalog.")
+@click.option("--disable", is_flag=True, help="Disable the API, and remove it from the Keystone catalog.")
 def api(*, listen: str | None, disable: bool) -> ExitCode:
-    """Turn on the ConfigDB API for other tools on a Fuel master.
+    """Enable the ConfigDB API for other tools on a Fuel master.
 
     Creates a TLS certificate, serves the built-in ConfigDB to Fuel's administrators, and registers it in Keystone's
     catalog. Options in the "services" section of the settings file take precedence.
@@ -49,7 +49,7 @@ def _show_access(setup: ApiSetup) -> None:
     if setup.catalog_error is None:
         show_message('Keystone\'s catalog lists it with the type "config".')
     for environment_id in setup.unserved_ids:
-        show_message(f"It does not have environment {environment_id}, which uses another ConfigDB.")
+        show_message(f"The API does not serve environment {environment_id}, which uses another ConfigDB.")
     show_message("Clients need a Keystone token and a copy of the certificate. To try it, run:")
     # Other users can see the arguments of curl, so the token goes through a pipe.
     click.echo('  echo "header = X-Auth-Token:$(fuel token)" |')

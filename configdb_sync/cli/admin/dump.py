@@ -31,7 +31,7 @@ _directory_argument = click.argument("directory", type=NamedPath(file_okay=False
     "levels",
     multiple=True,
     metavar="NAME=VALUE",
-    help="Also read this level; may be repeated. Only for tuning-box 0.1.0, which cannot list its levels.",
+    help="Also export this level. May be repeated. Needed only for tuning-box 0.1.0, which cannot list its levels.",
 )
 @click.option("--encrypt", is_flag=True, help="Encrypt the files with the first key in the key file.")
 @_directory_argument
@@ -47,8 +47,8 @@ def dump(env: Environment, *, levels: tuple[str, ...], encrypt: bool, directory:
 
 @command("load", example="configdb-sync admin load /var/backups/environment-1 --replace")
 @with_session(*CONNECTION_SETTINGS, needs_state=False)
-@env_option("The environment to load into.  [default: the one in the dump]", min_id=0, required=False)
-@click.option("--replace", is_flag=True, help="Overwrite existing documents that differ.")
+@env_option("The environment to load into.  [default: the exported environment]", min_id=0, required=False)
+@click.option("--replace", is_flag=True, help="Overwrite existing documents that differ from the dump.")
 @reason_option
 @_directory_argument
 def load(session: Session, *, environment: int | None, replace: bool, reason: str | None, directory: Path) -> None:

@@ -29,15 +29,16 @@ def encryption() -> None:
 def create_key(file: Path) -> None:
     """Create a key file with one key.
 
-    FILE gets mode 0600. Store a copy separately from your backups: encrypted data cannot be read without the key.
+    FILE is created with mode 0600. Encrypted data cannot be read without the key, so keep a copy of the file, and store
+    the copy separately from your backups.
     """
     key_id = keys.create_key_file(file)
     show_message(f"Created {file.absolute()} with key {key_id}.")
     show_message("Keep a copy in a safe place: backups do not include the key, and a lost key cannot be recovered.")
     show_message(
-        f'Next, add the line "key_file: {file.absolute()}" to the settings file, by default {DEFAULT_FILE}, or set'
-        " CONFIGDB_SYNC_KEY_FILE. If you use the services, they need the line, and"
-        " `configdb-sync admin services apply`. Then run `configdb-sync admin encryption convert`."
+        f'Next, add the line "key_file: {file.absolute()}" to the settings file (by default {DEFAULT_FILE}), or set'
+        " CONFIGDB_SYNC_KEY_FILE. If you use the systemd services, the variable is not enough: add the line and run"
+        " `configdb-sync admin services apply`. Finally, run `configdb-sync admin encryption convert`."
     )
 
 
@@ -78,10 +79,10 @@ def list_keys(session: Session) -> None:
 @click.option("--to-clear", is_flag=True, help="Decrypt everything, and stop encrypting new data.")
 @with_session(*STATE_SETTINGS)
 def convert(session: Session, *, to_clear: bool) -> None:
-    """Encrypt the databases with the first key.
+    """Encrypt the databases with the first key in the key file.
 
-    This is safe while services and runs are active; they wait while the old contents of a table are erased. If it is
-    interrupted, run it again to continue.
+    You can run this command while services and syncs are running. They pause while the old contents of each table are
+    erased. If the conversion is interrupted, run the command again to resume it.
     """
     remnants = ["earlier backups, dumps and reports", "unused disk blocks"]
     for database, (row_count, server_remnants) in keys.convert_databases(
@@ -93,23 +94,28 @@ def convert(session: Session, *, to_clear: bool) -> None:
         else:
             show_message(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
     for path in () if to_clear else session.state.list_kept_directories():
-        show_message(f"{path} has databases that a restore replaced. They were not encrypted, so delete them.")
+        show_message(
+            f"{path} contains old databases that a restore replaced. This command did not encrypt them, so delete them."
+        )
     if not to_clear:
         show_message("Names, times, authors, reasons, tenant metadata and status details are never encrypted.")
-        show_message("Change the passwords if anyone may read these places, where the old contents were not erased:")
+        show_message(
+            "The old data was not erased from these places. If others have access to them, change the passwords:"
+        )
         for remnant in remnants:
             show_message(f"  {remnant}")
 
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
 @click.argument("key_id", metavar="ID")
-@click.option("--force", is_flag=True, help="Accept a database that is missing, empty or not encrypted.")
+@click.option("--force", is_flag=True, help="Continue even if a database is missing, empty or not encrypted.")
 @with_session(*STATE_SETTINGS)
 def drop_key(session: Session, *, key_id: str, force: bool) -> None:
-    """Move a key out of the key file.
+    """Move an unused key out of the key file.
 
-    Fails unless both databases show that they no longer need the key ID. The key is saved next to the key file.
+    The command first verifies that neither database still needs the key with the given ID. It then moves the key to a
+    separate file next to the key file.
     """
     dropped_key_file = keys.drop_key(locate_encryptable_state(session), key_id, force=force)
     show_message(f"Moved key {key_id} from {session.settings.key_file} to {dropped_key_file}.")
-    show_message("Delete that file once no backup, dump or other state needs the key.")
+    show_message("Delete that file once no backup, dump or other installation needs the key.")

@@ -26,7 +26,7 @@ from configdb_sync.cli.output import output_option, show_json_with_hints, show_m
 
 
 class BackendRemovalReport(msgspec.Struct):
-    """What was removed from each node, or what would be in a dry run."""
+    """The result of removing the Hiera backend from each node, or the expected result in a dry run."""
 
     environment: int
     dry_run: bool
@@ -46,7 +46,7 @@ def hiera_backend() -> None:
     default="mcollective",
     show_default=True,
     metavar="mcollective|DIR",
-    help="Reach the nodes over MCollective, or use a directory of node trees.",
+    help="Access the nodes over MCollective, or use a directory that contains each node's files.",
 )
 @selection_options
 @click.option("--dry-run", is_flag=True, help="Only show what would be removed.")
@@ -55,9 +55,10 @@ def remove(env: Environment, *, source: str, dry_run: bool, output_format: str, 
     """Remove the Hiera backend from nodes without a deployment.
 
     Removes the backend's code, its settings and password, cached documents, and its entry in hiera.yaml. Hiera then
-    reads the node's own files. Disable the backend in the Fuel UI first, or the next deployment installs it again.
+    reads the node's local files. Disable the backend in the Fuel UI first, or the next deployment installs it again.
 
-    By default, this covers every node that responds or that Nailgun lists. Nodes of other environments are skipped.
+    By default, the command processes every node that responds or is listed in Nailgun. Nodes in other environments are
+    skipped.
     """
     removals = []
     for removal in remove_hiera_backend(env.session, env.id, source, dry_run=dry_run, **selection):

@@ -29,7 +29,9 @@ def keystone() -> None:
 )
 @with_session("state", needs_state=False)
 @click.option("--url", required=True, metavar="URL", help="The URL of ConfigDB.")
-@click.option("--region", metavar="NAME", help="The region.  [default: that of the login, else the only region]")
+@click.option(
+    "--region", metavar="NAME", help="The region.  [default: the region in your credentials, or the only region]"
+)
 @click.option(
     "--interface",
     "interfaces",
@@ -40,14 +42,20 @@ def keystone() -> None:
 @click.option(
     "--service-name", "service", default="configdb", show_default=True, metavar="NAME", help="The name of the service."
 )
-@click.option("--user", metavar="NAME", help="Create this user for the plugin's stages or the services.")
+@click.option(
+    "--user",
+    metavar="NAME",
+    help="Create a user with this name, for use by the plugin's deployment tasks or the configdb-sync services.",
+)
 @file_option("--password-file", text="File with the user's password, or - for standard input.", allow_dash=True)
 @click.option("--new-password", is_flag=True, help="Change the password if the user already exists.")
 @click.option("--project", default="services", show_default=True, metavar="NAME", help="The user's project.")
 @click.option(
     "--user-role", "role", default="admin", show_default=True, metavar="ROLE", help="The user's role in the project."
 )
-@click.option("--domain", metavar="NAME", help="The domain of the user and project.  [default: that of the login]")
+@click.option(
+    "--domain", metavar="NAME", help="The domain of the user and project.  [default: the domain in your credentials]"
+)
 def register(session: Session, *, interfaces: tuple[str, ...], password_file: Path | None, **options: Any) -> None:
     """Create the service, its endpoints and a user.
 
@@ -67,7 +75,7 @@ def register(session: Session, *, interfaces: tuple[str, ...], password_file: Pa
 
 
 def _read_password(path: Path) -> str:
-    """Return the password in a private file or on standard input, without its line ending."""
+    """Read a password from a private file or from standard input, and strip the line ending."""
     text = read_secret(path, "the password file", _PASSWORD_FILE_HINT, private=True)
     password = text.removesuffix("\n").removesuffix("\r")
     if not password or "\n" in password or len(password) > _MAX_PASSWORD_LENGTH:

@@ -13,11 +13,13 @@ from configdb_sync.core.overrides.expiry import format_time
 @command("finish-nodes", example="configdb-sync admin finish-nodes --env 1")
 @with_environment(*PLAN_SETTINGS, "wait", source=True)
 def finish_nodes(env: Environment) -> None:
-    """Check the nodes after a deployment by Fuel.
+    """Check the nodes after a Fuel deployment.
 
-    The plugin starts this in the background at the end of each deployment. It restarts and checks the services of the
-    nodes that Fuel has just installed, except controllers. It also checks the other nodes if they got a change that no
-    rollout has tried, and blocks that change if a daemon is down.
+    The plugin runs this command in the background at the end of each deployment. On newly installed nodes other than
+    controllers, the command restarts the services and checks their health.
+
+    Other nodes are checked only if Fuel applied a change to them that `configdb-sync deploy` has not verified. If a
+    daemon is down on such a node, the change is blocked.
     """
     if node_ids := env.finish_new_nodes():
         time = format_time(env.session.clock.now())

@@ -50,15 +50,15 @@ def services() -> None:
 def apply() -> ExitCode:
     """Start and stop services to match the settings file.
 
-    Only services that differ from the settings file are changed. One whose new settings cannot work is left as it is.
-    Environment variables are ignored, because the services do not inherit them.
+    Only services that differ from the settings file are changed. If a service cannot run with its new settings, it is
+    left unchanged. Environment variables are ignored, because the services do not inherit them.
     """
     updates = apply_services(SERVICE_DEFINITIONS)
     return show_setup(replace(relink_status_page(updates), updates=updates))
 
 
 def show_setup(setup: PageSetup) -> ExitCode:
-    """Print what was done to the dashboards and the services, and what is left to do. Return the exit code."""
+    """Print the changes to dashboard links and services, and any remaining manual steps. Return the exit code."""
     for environment_id in setup.environment_ids:
         article = "a" if setup.url else "no"
         show_message(f"The dashboard of environment {environment_id} has {article} link to the status page.")
@@ -71,25 +71,26 @@ def show_setup(setup: PageSetup) -> ExitCode:
 
 
 def listen_option(subject: str, default_port: int) -> Callable[[F], F]:
-    """Return the option ``--listen`` of a command that turns on ``subject``, such as "the page"."""
+    """Return the ``--listen`` option. ``subject`` describes the server in the help, such as "the page"."""
     return click.option(
         "--listen",
         metavar="HOST:PORT",
-        help=f"Address of {subject}.  [default: unchanged, or the master's admin address with port {default_port}]",
+        help=f"Address of {subject}.  [default: the current address, or the master's admin address with port"
+        f" {default_port}]",
     )
 
 
 def show_firewall_command(subject: str, firewall_command: str | None) -> None:
-    """Print the command that opens the port of ``subject``, if one is needed."""
+    """Print the firewall command that opens a server's port, if the port is blocked."""
     if firewall_command is not None:
         show_message(f"The master's firewall still blocks {subject}. To open it, run:")
         click.echo(f"  {firewall_command}")
 
 
 def show_kept_services(updates: Iterable[ServiceUpdate]) -> None:
-    """Print which services ``--disable`` has left running."""
+    """List the services that remain enabled after ``--disable`` because the settings file enables them."""
     if names := [update.name for update in updates if update.is_enabled]:
-        show_message(f"The settings file keeps {' and '.join(names)} turned on.")
+        show_message(f"These services stay on because the settings file enables them: {' and '.join(names)}.")
 
 
 def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
@@ -110,7 +111,7 @@ def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
 def status() -> ExitCode:
     """Compare each service with the settings file.
 
-    Exits with 3 if a service has failed, differs from its settings, or could not work with them.
+    Exits with status 3 if a service has failed, does not match the settings file, or cannot run with its settings.
     """
     statuses = get_service_statuses(SERVICE_DEFINITIONS)
     for service in statuses:

@@ -19,12 +19,15 @@ from configdb_sync.operations.services.presets import STATUS_PAGE
     renamed_flags={"--remove": "--disable"},
 )
 @listen_option("the page", STATUS_PAGE.default_port)
-@click.option("--disable", is_flag=True, help="Turn the page and the watch off, and remove the links.")
+@click.option(
+    "--disable", is_flag=True, help="Disable the status page and drift checks, and remove the dashboard links."
+)
 def status_page(*, listen: str | None, disable: bool) -> ExitCode:
-    """Turn on the status page and the watch on a Fuel master.
+    """Enable the status page and drift checks on a Fuel master.
 
-    Serves the page to Fuel's users with the certificate of the Fuel UI, checks for drift every 15 minutes, and adds a
-    link to each environment's dashboard. Options in the "services" section of the settings file take precedence.
+    Serves the status page to Fuel users, using the Fuel UI's TLS certificate, and adds a link to each environment's
+    dashboard. Also runs `configdb-sync watch` every 15 minutes to check for drift. Options in the "services" section of
+    the settings file take precedence.
     """
     if disable and listen is not None:
         raise click.UsageError("--listen cannot be combined with --disable.")
@@ -40,8 +43,8 @@ def status_page(*, listen: str | None, disable: bool) -> ExitCode:
 def _show_access(setup: PageSetup) -> None:
     show_message(f"The status page is at {setup.url}")
     if setup.token_file is None:
-        show_message("Sign in with your user and password of the Fuel UI.")
+        show_message("Sign in with your Fuel UI user name and password.")
     else:
         show_message(f"Sign in with the token in {setup.token_file}")
     if not setup.environment_ids and setup.link_error is None:
-        show_message("Each dashboard gets its link at the first deployment with the plugin.")
+        show_message("A dashboard link is added when an environment is first deployed with the plugin.")

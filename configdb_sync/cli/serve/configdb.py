@@ -24,10 +24,10 @@ _option = functools.partial(field_option, ConfigDBServerOptions)
 @with_service_options("configdb")
 @_option("--listen", "HOST:PORT", "Address to listen on; port 0 picks a free port.")
 @shared_options
-@_option("--write-role", "ROLE", "With --auth keystone, the role of operators, who may read and write.")
+@_option("--write-role", "ROLE", "With --auth keystone, the operator role, which grants read and write access.")
 @_option("--read-role", "ROLE", "With --auth keystone, a role that may read the data of all tenants.")
 @_option("--body-limit", "MIB", "Maximum size of a request body.", click.IntRange(1))
-@_option("--versions", "N", "Number of versions to keep of each document.", click.IntRange(1))
+@_option("--versions", "N", "Number of versions to keep for each document.", click.IntRange(1))
 def serve_configdb(session: Session, **options: Any) -> None:
     """Serve the built-in ConfigDB.
 

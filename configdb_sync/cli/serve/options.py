@@ -1,4 +1,4 @@
-"""The options that both ``serve`` commands have."""
+"""Command-line options shared by both ``serve`` commands."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def field_option(
     value_type: Any = str,
     **attributes: Any,
 ) -> Callable[[F], F]:
-    """Return the option for a field of ``options_class``, which provides its default."""
+    """Create a click option whose default is taken from the matching field of ``options_class``."""
     default = getattr(options_class, flag.removeprefix("--").replace("-", "_"))
     return click.option(
         flag, type=value_type, default=default, show_default=True, metavar=metavar, help=help_text, **attributes
@@ -38,7 +38,7 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     _topic_field(
         "--auth",
         "token|keystone|none",
-        "How to authenticate clients. none is allowed only on loopback.",
+        "How to authenticate clients. 'none' is allowed only on a loopback address.",
         click.Choice(["token", "keystone", "none"]),
     ),
     _topic_file("--token-file", text="File with the token, mode 0600.  [default: created in the state directory]"),
@@ -46,7 +46,8 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     _topic_field(
         "--operator-projects",
         "LIST",
-        "With --auth keystone, the projects on which roles count besides the login's own: IDs, or names in its domain.",
+        "With --auth keystone, the projects in which operator roles are accepted, in addition to the service"
+        " user's project. Give project IDs, or names of projects in the service user's domain.",
     ),
     _topic_file(
         "--policy-file", text="oslo.policy overrides in YAML. `configdb-sync tenant policy` prints the defaults."
@@ -56,7 +57,7 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     ),
     _topic_file("--tls-cert", text="TLS certificate and its chain, in PEM format."),
     _topic_file("--tls-key", text="Unencrypted private key of the certificate, in PEM format."),
-    _topic_flag("--behind-proxy", help="A reverse proxy terminates TLS and sets X-Forwarded-For."),
+    _topic_flag("--behind-proxy", help="Run behind a reverse proxy that terminates TLS and sets X-Forwarded-For."),
     _topic_field("--workers", "N", "Number of processes.", click.IntRange(1, 64)),
     _topic_field("--threads", "N", "Number of threads per port in each process.", click.IntRange(1, 64)),
 )

@@ -24,23 +24,28 @@ _option = functools.partial(field_option, TenantServiceOptions)
 @with_session(*CONNECTION_SETTINGS, "levels", needs_state=False)
 @with_service_options("tenants")
 @_option("--admin", "HOST:PORT", "Address of the admin endpoint.")
-@_option("--public", "HOST:PORT", "Address of the public endpoint, where users read their own tenant.")
+@_option("--public", "HOST:PORT", "Address of the public endpoint, where users can read their own tenant's data.")
 @shared_options
-@_option("--admin-role", "ROLE", "With --auth keystone, the role of operators.")
+@_option("--admin-role", "ROLE", "With --auth keystone, the role that grants operator access.")
 @click.option(
     "--tenant-tokens",
     is_flag=True,
     help="With --auth keystone, use Keystone only for operators, and give tenants their own tokens.",
 )
-@_option("--public-cloud", "NAME", "The entry in clouds.yaml that validates tokens on the public endpoint.")
+@_option("--public-cloud", "NAME", "The clouds.yaml entry used to validate tokens on the public endpoint.")
 @_option("--retention", "DAYS", "How long a deleted tenant can be recovered.", DurationRange(timedelta(days=1)))
-@_option("--listed", "N", "Maximum number of resources listed in the response to a move.", click.IntRange(0))
-@_option("--drivers", "LIST", "The status drivers to query, in order; or none.")
+@_option("--listed", "N", "Maximum number of resources listed in the response to a move request.", click.IntRange(0))
+@_option("--drivers", "LIST", "The status drivers to query, in order, or 'none'.")
 @_option("--max-age", "SECONDS", "How long to cache a status.", DurationRange(timedelta(seconds=1)))
 @file_option("--usage-log", text="Append one JSON line per request to this file, for chargeback.")
-@_option("--rate", "N", "Requests per second for each tenant and process; 0 for no limit.", NON_NEGATIVE)
+@_option("--rate", "N", "Maximum requests per second for each tenant and process; 0 for no limit.", NON_NEGATIVE)
 @_option("--admin-rate", "N", "Like --rate, for each user of the admin endpoint.", NON_NEGATIVE)
-@_option("--metrics-tenants", "N", "Number of tenants with their own metrics; the rest are pooled.", click.IntRange(0))
+@_option(
+    "--metrics-tenants",
+    "N",
+    "Maximum number of tenants with separate metrics. The metrics of all other tenants are combined.",
+    click.IntRange(0),
+)
 @_option("--log-format", "text|json", "Format of log lines.", click.Choice(["text", "json"]))
 def serve_tenants(session: Session, **options: Any) -> None:
     """Serve the tenant API and the status page.
