@@ -52,7 +52,7 @@ def run_proxy(
 ) -> Iterator[Proxy]:
     """Yield a proxy in front of two loopback ports. ``replacements`` are applied to the documented configuration."""
     directory.mkdir(parents=True, exist_ok=True)
-    ports = {"8083": admin_port, "8084": public_port, "8443": find_free_port(), "8444": find_free_port()}
+    ports = {"8083": admin_port, "8084": public_port, "9443": find_free_port(), "9444": find_free_port()}
     config_text = read_documented_config(kind)
     for old, new in (replacements or {}).items():
         assert old in config_text, old
@@ -70,8 +70,8 @@ def run_proxy(
     with log_path.open("wb") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, cwd=directory)
     try:
-        _wait_until_ready(process, (ports["8443"], ports["8444"]), log_path)
-        yield Proxy(ports["8443"], ports["8444"])
+        _wait_until_ready(process, (ports["9443"], ports["9444"]), log_path)
+        yield Proxy(ports["9443"], ports["9444"])
     finally:
         process.terminate()
         process.wait(timeout=START_TIMEOUT_SECONDS)
