@@ -18,6 +18,8 @@ import pytest
 from configdb_sync.api import Workspace
 from configdb_sync.api.wiring import session
 from configdb_sync.api.wiring.override_access import open_editor
+from configdb_sync.api.wiring.tracking import open_tracker
+from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
@@ -25,14 +27,15 @@ from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import (
     ALL_NODES,
     Attempt,
+    AttemptedLeaf,
+    AttemptedValue,
     Failure,
     Rule,
     Scope,
     StableOverrides,
-    TriedLeaf,
-    TriedValue,
 )
 from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.tracking.states import UnverifiedChange, UnverifiedKey
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.tenants.usage import UsageEntry
@@ -74,6 +77,9 @@ def build_generation(target: Path, scratch: Path) -> None:
     for name in ("node-1", "node-2"):
         shutil.copytree(EXAMPLE_CLOUD / name / "etc/hiera", nodes / name / "etc/hiera")
         shutil.copy(EXAMPLE_CLOUD / name / "etc/hiera.yaml", nodes / name / "etc")
+    with (nodes / "node-1/etc/hiera/plugins/backup.yaml").open("a") as file:
+        # A sync record stores a large overridden block in a different form than a small one.
+        file.write(f"  comment: {'x' * MIN_LARGE_CHARS}\n")
     target.mkdir(0o700)
     (target / "originals.json").write_text(json.dumps(hash_files(nodes), indent=1) + "\n")
     with pytest.MonkeyPatch.context() as patch:
@@ -86,6 +92,7 @@ def build_generation(target: Path, scratch: Path) -> None:
         _add_failed_value(run)
         _add_tenants(run)
         _add_interrupted_rollout(run)
+        _add_unverified_change(run)
         _freeze_state(run.cli.state, target / "state", nodes)
         shutil.copytree(nodes, target / "nodes")
 
@@ -132,8 +139,8 @@ def _add_failed_value(run: Master) -> None:
     key, now = ("workers_max",), run.clock.now()
     fallback = Rule(scope=ALL_NODES, key=key, value=4, author="olga", created_at=now)
     values = (
-        TriedValue(key, "workers_max = 999", (TriedLeaf.build(key, 999),), None),
-        TriedValue(key, "the removal of workers_max", (), Scope("node", "9")),
+        AttemptedValue(key, "workers_max = 999", (AttemptedLeaf.build(key, 999),), None),
+        AttemptedValue(key, "the removal of workers_max", (), Scope("node", "9")),
     )
     failure = Failure(node_ids=("2",), reason="down: nova-compute", time=now)
     attempts = (Attempt(values=values, rollout_id="rollout", started_ids=("1",), failure=failure),)
@@ -163,7 +170,7 @@ def _add_tenants(run: Master) -> None:
 def _add_interrupted_rollout(run: Master) -> None:
     """Write the journal directly, because ``deploy`` needs a Nailgun."""
     path, options = ("configuration", "nova_config"), frozenset({ServiceOption("nova_config", "DEFAULT/workers")})
-    key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options)
+    key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options, is_in_use=True)
     batch, services = Batch({"2": (key,)}), frozenset({"nova-compute"})
     entry = JournalEntry(
         OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8, has_saved_changes=True),
@@ -171,6 +178,13 @@ def _add_interrupted_rollout(run: Master) -> None:
     )
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
         RolloutJournal(database, 1).save(entry)
+
+
+def _add_unverified_change(run: Master) -> None:
+    """Record the change directly, because only a stage of a Fuel deployment would create it."""
+    key = UnverifiedKey(("debug",), "0" * 16, frozenset({"nova-compute"}))
+    with Workspace(run.cli.state, clock=run.clock) as workspace, open_tracker(workspace.session, 1) as tracker:
+        tracker.record_unverified({"2": UnverifiedChange((key,), {"nova-compute": "4711"}, is_checked=True)})
 
 
 def _freeze_state(state: Path, target: Path, nodes: Path) -> None:

@@ -71,7 +71,7 @@ def sync_without_changes(run: Master, nodes: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["encrypted", "backup"])
-@pytest.mark.sample("0.1.0-*", "0.1.1-backup", "0.1.2-*", "current-encrypted")
+@pytest.mark.sample("0.1.0-*", "0.1.1-backup", "0.1.2-*", "0.1.3-backup", "current-encrypted")
 def test_sync_changes_nothing(run: Master, generation: Path, tmp_path: Path, kind: str) -> None:
     OPENERS[kind](run, generation)
     sync_without_changes(run, attach_nodes(generation, run.cli.state, tmp_path / "nodes"))
