@@ -1,13 +1,13 @@
 # Astute runs three tasks on the master. docs/design/plugin.md explains their position in the graph.
-# They are no shell tasks, which two environments cannot safely run at once; see deployment_scripts/stage.pp.
-# `timeout` includes the wait for the master's Puppet, which lasts up to `puppet_start_timeout`.
-# `retries` is one more than Fuel's default, because another environment's task may delete the result of a good try.
-# A real failure uses up all the retries, so each further one would delay its report by a whole try.
-# A string must contain no braces except {CLUSTER_ID}, or Nailgun expands nothing in it.
-# `requires` and `required_for` must name tasks that exist in every release, or Nailgun cannot draw the graph.
-# Only the cross relations accept regular expressions.
+# - They are Puppet tasks, because concurrent shell tasks are unsafe (see deployment_scripts/stage.pp).
+# - `timeout` includes up to `puppet_start_timeout` seconds of waiting for other Puppet runs on the master.
+# - `retries` is one more than Fuel's default, because another environment's task may delete the result of a successful
+#   attempt. A higher value would delay the report of a real failure, which uses up all retries.
+# - Nailgun expands {CLUSTER_ID} only in strings that contain no other braces.
+# - `requires` and `required_for` must list tasks that exist in every release, or Nailgun cannot draw the graph.
+# - Only `cross-depends` and `cross-depended-by` accept regular expressions.
 
-# Before the deployment, so that `hiera` and `globals` read the effective data.
+# Runs before the deployment, so that the `hiera` and `globals` tasks read the effective data.
 - id: upload_data_to_configdb_pre
   type: puppet
   version: 2.1.0
@@ -22,8 +22,8 @@
     puppet_start_timeout: 1800
     timeout: 3600
 
-# Waits until every node has written its settings or has failed. Any other type of task would fail with that node, and so
-# stop all the others, even if Fuel tolerates the failure.
+# Waits until every node has written its settings or has failed. The type must be `stage`. A task of any other type
+# would fail as soon as one node fails, which would stop all other nodes even if Fuel tolerates the failure.
 - id: configdb_globals_end
   type: stage
   version: 2.1.0
@@ -33,7 +33,7 @@
     # The tasks that write the nodes' settings: the first in Fuel 9, the others in Fuel 10 and later.
     - name: /^(upload_configuration|upload_node_configuration|copy_cluster_configuration)$/
 
-# After `globals` on every node, and before all other deployment tasks.
+# Runs after `globals` has finished on every node, and before all other deployment tasks.
 - id: upload_data_to_configdb
   type: puppet
   version: 2.1.0
@@ -50,8 +50,9 @@
     puppet_start_timeout: 1800
     timeout: 3600
 
-# At the end, for the files that the deployment wrote, and for the options that `create_resources` wrote on new nodes.
-# A relation to that task itself would fail this one with any node whose failure Fuel tolerates.
+# Runs last, to process the files that the deployment wrote and the service options that `create_resources` wrote on new
+# nodes. This task does not depend on `create_resources` directly, because it would then fail whenever a node fails,
+# even if Fuel tolerates the failure.
 - id: upload_data_to_configdb_post
   type: puppet
   version: 2.1.0
@@ -68,9 +69,9 @@
 # The optional Hiera backend (docs/how-to/hiera-backend.md). Nodes read their files while a deployment writes and uploads the
 # settings, and query ConfigDB once `upload_data_to_configdb` has finished.
 #
-# This task precedes `plugins_rsync`, which would otherwise get the previous deployment's plugins from ConfigDB.
-# changed() is also true for new, failed and forced nodes, whose history Nailgun ignores. So the node decides: only
-# `hiera_backend on` creates the link below, and without it none of the plugin's code runs.
+# This task precedes `plugins_rsync`, which would otherwise read the previous deployment's plugin list from ConfigDB.
+# The condition can match nodes that never used the backend, because changed() is always true for new, failed and
+# force-deployed nodes. The command therefore runs plugin code only if `hiera_backend on` has created the link below.
 - id: configdb_hiera_off
   type: shell
   version: 2.1.0

@@ -1,11 +1,11 @@
 # The plugin's settings in the Fuel UI (docs/reference/plugin.md).
 #
-# Each pattern runs twice: in the browser on the visible fields, and in Nailgun on all fields. A mistake in a field that
-# was hidden afterwards must not block saving, so a pattern has one branch for each:
-#   - The first starts with \A^, which matches only in Python. It refuses nothing but braces, after which Fuel 9.0 could
-#     no longer show the environment's settings. For the same reason, no text in this file may contain a brace.
-#   - The second is the field's format.
-# configdb_sync/fuel/plugin/fuel_settings.py ignores the invalid values that this lets through.
+# Each pattern is evaluated twice: the browser validates the visible fields, and Nailgun validates all fields. An
+# invalid value in a hidden field must not block saving, so each pattern has two alternatives:
+# The first alternative is for Nailgun. It starts with \A^, which matches only in Python, and rejects only braces. A
+# brace prevents Fuel 9.0 from showing the environment's settings, so no text in this file may contain a brace either.
+# The second alternative is for the browser, and checks the field's actual format.
+# configdb_sync/fuel/plugin/fuel_settings.py ignores invalid values that are saved as a result.
 attributes:
   metadata:
     group: other
@@ -13,11 +13,11 @@ attributes:
     weight: 90
     toggleable: true
     # Do not set `enabled` here: Nailgun would copy it over the real state in the deployment data.
-    # Additional data sources. A name that starts with - removes a default one.
+    # Additional data sources. Prefix a name with - to exclude a default data source.
     data_sources: []
     # The paths on nodes where files may be written. An empty list selects the defaults.
     writable: []
-    # The same on every master.
+    # These values are the same on every master.
     keystone_port: '5000'
     nailgun_port: '8443'
     interface: public
@@ -59,7 +59,8 @@ attributes:
   username:
     type: text
     label: Keystone user
-    description: Logs in to ConfigDB and Nailgun. Without a user and a password, the login of the fuel client is used.
+    description: >-
+      The account for ConfigDB and Nailgun. Leave the user and the password empty to use the fuel client's credentials.
     weight: 30
     value: ''
     regex: &word
@@ -74,8 +75,8 @@ attributes:
     type: password
     label: Keystone password
     description: >-
-      Fuel writes it in plain text to a file on every node. To avoid that, leave it empty and set it in
-      /etc/configdb-sync/settings.yaml on the master.
+      Fuel writes this password in plain text to a file on every node. To avoid this, leave the field empty and set the
+      password in /etc/configdb-sync/settings.yaml on the master.
     weight: 40
     value: ''
     regex: &text
@@ -119,7 +120,7 @@ attributes:
   domain:
     type: text
     label: Keystone domain
-    description: The domain of the user and the project. If empty, "fuel" on this master and "Default" elsewhere.
+    description: The domain of the user and the project. Defaults to "fuel" on this master, otherwise "Default".
     weight: 75
     value: ''
     regex: *text
@@ -127,7 +128,7 @@ attributes:
   region:
     type: text
     label: Keystone region
-    description: Needed only if the catalog has a ConfigDB in several regions.
+    description: Required only if the Keystone catalog lists ConfigDB in several regions.
     weight: 80
     value: ''
     regex: *word
@@ -142,7 +143,7 @@ attributes:
   ca_file:
     type: text
     label: CA bundle
-    description: A file on the master. Leave it empty to use the system's CA certificates.
+    description: The path of a CA bundle on the master. Leave it empty to use the system's CA certificates.
     weight: 90
     value: ''
     regex:
@@ -159,8 +160,8 @@ attributes:
     type: text
     label: Owner of the data (tenant)
     description: >-
-      The team or customer that owns this environment's data in ConfigDB, from the first upload on. It is not part of
-      any login.
+      The team or customer that owns this environment's data in ConfigDB. The owner is assigned at the first upload.
+      This name is not part of any credentials.
     weight: 100
     value: admin
     regex:
@@ -170,7 +171,7 @@ attributes:
   parallel:
     type: text
     label: Nodes processed in parallel
-    description: From 1 to 64. Each node takes memory on the master while it is processed.
+    description: From 1 to 64. Higher values use more memory on the master.
     weight: 110
     value: '8'
     regex:
@@ -180,7 +181,7 @@ attributes:
   unsafe_share:
     type: text
     label: Largest fraction of a file's keys that one sync may remove
-    description: From 0 to 1. A larger removal stops the deployment until you approve it on the master.
+    description: From 0 to 1. If a sync would remove more keys, the deployment stops until you approve it on the master.
     weight: 120
     value: '0.5'
     regex:
@@ -190,28 +191,28 @@ attributes:
   stop_deploying:
     type: checkbox
     label: Stop the deployment if a node that is being deployed cannot be synced
-    description: Otherwise that node may be deployed without your overrides.
+    description: If unchecked, the node may be deployed without your overrides.
     weight: 130
     value: true
     restrictions: [*if_disabled, *unless_advanced]
   stop_configdb:
     type: checkbox
-    label: Stop the deployment if ConfigDB is unavailable or rejects the login
-    description: Otherwise all nodes may be deployed without your overrides.
+    label: Stop the deployment if ConfigDB is unavailable or rejects the credentials
+    description: If unchecked, all nodes may be deployed without your overrides.
     weight: 140
     value: true
     restrictions: [*if_disabled, *unless_advanced]
   stop_ready:
     type: checkbox
     label: Stop the deployment if any other deployed node cannot be synced
-    description: Otherwise that node gets its overrides at a later sync.
+    description: If unchecked, the deployment continues, and the node receives its overrides in a later sync.
     weight: 150
     value: false
     restrictions: [*if_disabled, *unless_advanced]
   stop_post:
     type: checkbox
     label: Fail the deployment if the final sync fails
-    description: Otherwise a later sync uploads the files that the deployment wrote.
+    description: If unchecked, a later sync uploads the files that the deployment wrote.
     weight: 160
     value: false
     restrictions: [*if_disabled, *unless_advanced]
@@ -221,8 +222,8 @@ attributes:
     label: Use the ConfigDB Hiera backend on the nodes
     description: >-
       Hiera queries ConfigDB, which the nodes must be able to reach. Before you disable the plugin or
-      remove it, clear this and deploy, or run "configdb-sync admin hiera-backend remove" on the master. Otherwise the
-      code and the password remain on the nodes.
+      remove it, uninstall the backend: uncheck this box and deploy, or run "configdb-sync admin hiera-backend remove"
+      on the master. Otherwise, the backend's code and password remain on the nodes.
     weight: 310
     value: false
     restrictions: [*if_disabled, *if_embedded, *unless_advanced]
@@ -230,8 +231,8 @@ attributes:
     type: text
     label: Keystone user for the nodes
     description: >-
-      A user who can only read this environment in ConfigDB, with the role configdb-node-ID for the environment's ID.
-      Without one, the nodes keep reading their files.
+      A user with read-only access to this environment in ConfigDB. The user needs the role configdb-node-ID, where ID
+      is the environment ID. If this field is empty, the nodes keep reading their files.
     weight: 320
     value: ''
     regex: *word
@@ -245,7 +246,7 @@ attributes:
   hiera_password:
     type: password
     label: Keystone password for the nodes
-    description: It is stored in plain text on every node.
+    description: This password is stored in plain text on every node.
     weight: 330
     value: ''
     regex: *text

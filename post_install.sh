@@ -6,7 +6,7 @@ for directory in /etc/configdb-sync /var/log/configdb-sync; do
     mkdir -p -m 0700 "$directory"
     if [ "$(stat -c %%u "$directory")" = 0 ] && [ "$(stat -L -c %%u "$directory")" = 0 ]; then
         chmod 0700 "$directory"
-        # An editor would create this file with mode 0644, which stops every command and deployment.
+        # Create the file now. A text editor would use mode 0644, which makes every command and deployment fail.
         if [ "$directory" = /etc/configdb-sync ] && [ ! -e "$directory/settings.yaml" ]; then
             (set -C && umask 077 && echo '# See `man configdb-sync`. Keep the mode 0600.' > "$directory/settings.yaml")
         fi

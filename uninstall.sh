@@ -5,7 +5,7 @@ active_command=$(readlink /usr/bin/configdb-sync)
 other_version=$(ls -d /var/www/nailgun/plugins/configdb-sync-*/services/claim 2> /dev/null |
     grep -vxF "$plugin/services/claim" | sort -V | tail -n 1)
 if [ -n "$other_version" ]; then
-    # That version takes over the command, the units and the logrotate file, unless it has them already.
+    # Switch the command, the units and the logrotate file to the other version, unless it is already active.
     if [ "$active_command" = "$plugin/deployment_scripts/configdb-sync" ] || [ ! -e /usr/bin/configdb-sync ]; then
         sh "$other_version"
     fi

@@ -12,7 +12,7 @@ else:
 
     def __getattr__(name: str) -> object:
         if name == "Workspace":
-            # Deferred: the API loads SQLAlchemy, which `configdb-sync --help` does not need.
+            # Imported lazily, because the API loads SQLAlchemy, which `configdb-sync --help` does not need.
             from configdb_sync.api.workspace import Workspace
 
             return Workspace

@@ -6,7 +6,10 @@ from configdb_sync.basics.common.redaction import redact_tracebacks
 from configdb_sync.cli.main import main
 
 _GC_THRESHOLD = 20_000
-"""Allocations between garbage collections. With the default of 700, importing a command triggers about a hundred."""
+"""The number of allocations between garbage collections.
+
+With Python's default of 700, importing a command triggers about a hundred collections.
+"""
 
 
 def run() -> None:

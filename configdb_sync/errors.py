@@ -26,23 +26,29 @@ _PHASE_DESCRIPTIONS: dict[str | None, str] = {
     "verify": "while verifying",
     "write": "while writing",
 }
-"""How a message names a phase. ``connect`` is left out, because those messages already start with "cannot connect"."""
+"""The phrase that describes each phase in an error message.
 
-_FULL_DISK_HINT = "free space on the full disk, and try again"
+The ``connect`` phase is omitted, because its messages already start with "cannot connect".
+"""
+
+_FULL_DISK_HINT = "free up space on the full disk, and try again"
 _SQLITE_FULL_DISK_ERRORS = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
-"""The second means that the index of the write-ahead log cannot grow, which happens even to a reader."""
+"""The SQLite errors that indicate a full disk.
+
+``SQLITE_IOERR_SHMSIZE`` means that the write-ahead log index cannot grow, which can happen even during a read.
+"""
 _POSTGRESQL_FULL_DISK_STATE = "53100"
 _LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
-"""A path, a URL, a node's name or a request's ID."""
+"""Matches a path, URL, node name or request ID in an error message."""
 
 
 def identify_cause(message: str, hint: str | None = None) -> str:
-    """Return a text that is the same for messages that differ only in where the problem occurred."""
+    """Return a key for grouping errors by cause: the message and hint without paths, nodes and request IDs."""
     return _LOCATION.sub("", f"{message} {hint}")
 
 
 def is_handling_full_disk() -> bool:
-    """Return whether the exception that is being handled, or one that led to it, reports a full disk or quota."""
+    """Return whether the current exception, or any exception in its chain, reports a full disk or exceeded quota."""
     error = sys.exception()
     while error is not None:
         if (
@@ -59,12 +65,17 @@ def is_handling_full_disk() -> bool:
 class ConfigDBSyncError(Exception):
     """Base class of all errors that configdb-sync raises.
 
-    ``message`` describes the problem and never contains a secret. ``hint`` suggests a fix. The other fields give the
-    context: the node's ID, the file (below ``/etc/hiera``, or a full path), the data source, the phase of the run and
-    the server's request ID.
+    If the error is caused by a full disk, its hint is replaced with the advice to free disk space. A full disk can make
+    almost any step fail, and the step's usual hint would be misleading (R8).
 
-    A full disk can make almost any step fail, and the usual advice for that step would then mislead. So an error that
-    is created while a full disk is being handled always gets the same hint (R8).
+    Attributes:
+        message: A description of the problem. It never contains a secret.
+        hint: A suggested fix.
+        node: The ID of the affected node.
+        file: The affected file, as an absolute path or relative to ``/etc/hiera``.
+        data_source: The affected data source.
+        phase: The phase of the run in which the error occurred, such as ``upload``.
+        request_id: The server's ID for the failed request.
     """
 
     message: str
@@ -96,13 +107,14 @@ class ConfigDBSyncError(Exception):
 
     @property
     def cause_id(self) -> str:
-        """A text that is the same wherever this problem occurs."""
+        """A key for grouping errors that have the same cause but occurred on different nodes or files."""
         return identify_cause(self.message, self.hint)
 
     def detach(self) -> Self:
-        """Return a copy without the traceback and the cause. Store and re-raise only such copies (U13).
+        """Return a copy of the error without its traceback and cause.
 
-        A traceback keeps the local variables of all its frames alive, such as a node's files and their parsed values.
+        Use this copy whenever you store an error or raise a stored error again (U13). A traceback keeps the local
+        variables of all its frames in memory, which can include a node's files and their parsed values.
         """
         return dataclasses.replace(self)
 
@@ -114,7 +126,10 @@ class ConfigDBSyncError(Exception):
         data_source: str | None = None,
         phase: str | None = None,
     ) -> ConfigDBSyncError:
-        """Return a detached copy of the error with the given context. Fields that are already set are not replaced."""
+        """Return a copy of the error with the given context fields and without the traceback.
+
+        Fields that are already set are not replaced.
+        """
         return dataclasses.replace(
             self,
             node=self.node or node,
@@ -126,14 +141,17 @@ class ConfigDBSyncError(Exception):
 
 @dataclass(eq=False)
 class SettingsError(ConfigDBSyncError):
-    """A flag, environment variable or setting is missing, invalid or conflicts with another (U3). Requires a hint."""
+    """An argument, environment variable or setting is missing, invalid or in conflict with another (U3).
+
+    This error always has a ``hint``.
+    """
 
     hint: str = field()
 
 
 @dataclass(eq=False)
 class StateError(ConfigDBSyncError):
-    """The state directory or the state database cannot be used. Requires a hint."""
+    """The state directory or the state database cannot be used. This error always has a ``hint``."""
 
     hint: str = field()
 
@@ -146,7 +164,7 @@ class NewerFormatError(StateError):
 
 
 class DamagedStateError(StateError):
-    """A part of the state is corrupt or lost. Trying again does not help (R8)."""
+    """Data in the state directory or state database is corrupt or missing. Retrying does not help (R8)."""
 
 
 class EnvironmentMismatchError(ConfigDBSyncError):
@@ -154,11 +172,14 @@ class EnvironmentMismatchError(ConfigDBSyncError):
 
 
 class NodeError(ConfigDBSyncError):
-    """A node cannot be processed: it is unreachable, its facts conflict, or it has no base file (U4, U7)."""
+    """A node cannot be processed (U4, U7).
+
+    For example, the node is unreachable, its facts conflict, or its base Hiera file is missing.
+    """
 
 
 class NotDeployedError(NodeError):
-    """Fuel has not set up Hiera on a node, so no deployment has included it yet (F6)."""
+    """A node has no Hiera configuration, because Fuel has not deployed it yet (F6)."""
 
 
 class DocumentError(ConfigDBSyncError):
@@ -166,7 +187,10 @@ class DocumentError(ConfigDBSyncError):
 
 
 class AmbiguousError(ConfigDBSyncError):
-    """A key matches none of its known values, so it is neither uploaded nor written until the user decides (U18)."""
+    """A sync cannot determine where a key's value came from, because it matches none of the recorded values (U18).
+
+    The key is neither uploaded nor written until the user decides which value to keep.
+    """
 
 
 class NodeFileError(ConfigDBSyncError):
@@ -182,20 +206,24 @@ class UnsafeError(ConfigDBSyncError):
 
 
 class DecisionRequiredError(ConfigDBSyncError):
-    """A file and ConfigDB differ until the user decides, but the file has every override that is in force (F8).
+    """A node's file differs from ConfigDB, and the user must decide how to resolve the difference (F8).
 
-    The node has not failed: a deployment or a rollout continues, and a finding names the command that settles it.
+    The file still contains every active override, so the node is not treated as failed, and a deployment or rollout
+    continues. A finding shows the command that resolves the difference.
     """
 
 
 class UnknownOriginError(DecisionRequiredError, AmbiguousError):
-    """An override has ended, but its value stays in the file because it may be Fuel's own by now (U36)."""
+    """An override was removed or has expired, but its value was left in the file (U36).
+
+    The value is kept because Fuel may have set the same value in the meantime.
+    """
 
 
 class WithheldUploadError(DecisionRequiredError, UnsafeError):
-    """A computed file has lost so many keys that ConfigDB keeps its old version until the change is approved.
+    """A generated file was not uploaded, because too many of its keys have disappeared (RUN-01).
 
-    Requirements: RUN-01.
+    ConfigDB keeps the previous version until the change is approved.
     """
 
 
@@ -212,7 +240,7 @@ class PlanChangedError(ConfigDBSyncError):
 
 
 class BusError(ConfigDBSyncError):
-    """The message bus is unreachable, rejected the login or a request, or dropped the connection (U8)."""
+    """The message bus is unreachable, rejected the credentials or a request, or dropped the connection (U8)."""
 
 
 class NailgunError(ConfigDBSyncError):
@@ -237,7 +265,7 @@ class UnexpectedResponseError(ConfigDBError):
 
 @dataclass(eq=False)
 class StaleResponseError(UnexpectedResponseError):
-    """Two responses that describe the same data disagree, so nothing was removed on the strength of either (R8)."""
+    """Two responses about the same data contradict each other. As a precaution, nothing was deleted (R8)."""
 
     hint: str = "try again; if this persists, check for a cache or an outdated replica between here and the server"
 
@@ -255,7 +283,10 @@ class RequestRejectedError(ConfigDBError):
 
 
 class ConflictError(ConfigDBError):
-    """The object already exists, was changed concurrently, or is invalid (409). Only a GET can show which."""
+    """The server returned 409: the object already exists, was changed concurrently, or is invalid.
+
+    To distinguish these cases, read the object with a GET request.
+    """
 
 
 class ConcurrentChangeError(ConflictError):
@@ -263,7 +294,7 @@ class ConcurrentChangeError(ConflictError):
 
 
 class PreconditionError(ConfigDBError):
-    """The document no longer has the ETag that was sent (412)."""
+    """The document has changed, so the ETag in the request no longer matches (412)."""
 
 
 class UnsupportedError(ConfigDBError):
@@ -287,15 +318,18 @@ class NailgunUnavailableError(NailgunError):
 
 
 class RunOutcomeUnknownError(NailgunUnavailableError):
-    """A request to run tasks got no usable response. Only the list of transactions can show whether they started."""
+    """Nailgun did not return a usable response to a request to run tasks.
+
+    The tasks may have started anyway. Check Nailgun's transaction list to find out.
+    """
 
 
 class RunRefusedError(NailgunError):
-    """A request to run tasks was refused, so nothing started."""
+    """A request to run Fuel tasks was rejected, so no task was started."""
 
 
 class EnvironmentBusyError(RunRefusedError):
-    """Another transaction is running in the environment."""
+    """Another Fuel transaction is running in the environment."""
 
 
 class NailgunResponseError(NailgunError):

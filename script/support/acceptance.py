@@ -1,7 +1,7 @@
-"""A black-box check of the installed plugin on a running Fuel master (F6).
+"""A black-box check of the installed plugin on a running Fuel master (F6, YAML-01).
 
-This module imports nothing from the product, so that it cannot share the product's mistakes. It uses Nailgun's API,
-and runs ``configdb-sync`` and MCollective's own client on the master. Each node parses its files with its own Ruby.
+This module does not import configdb-sync, so that a bug in the package cannot affect the check too. It uses Nailgun's
+API, and runs the ``configdb-sync`` and ``mco`` commands on the master. The Hiera files are parsed by Ruby on each node.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ from requests.adapters import HTTPAdapter
 
 PLUGIN = "configdb-sync"
 OVERRIDE_KEY = f"configdb_acceptance_{secrets.token_hex(4)}"
-"""No manifest reads this key, so the override changes no service. It is random so that no existing rule has it."""
+"""A key that no manifest reads, so overriding it is harmless. The random suffix avoids clashes with existing rules."""
 ROLE, DEBUG_KEY, READER = "compute", "debug", "top-role-compute"
-"""On this role, this task copies this key to ``NOVA_CONFIG``."""
+"""On compute nodes, the ``top-role-compute`` task copies the ``debug`` key to ``NOVA_CONFIG``."""
 NEW_OPTION, NEW_OPTION_VALUE = "instance_build_timeout", "86400"
-"""No manifest manages this option of Nova. Fuel writes it after it has started the service, and never removes it."""
+"""A Nova option that no manifest manages. Fuel writes such options after starting Nova, and never removes them."""
 NEW_OPTION_KEY = f"configuration.nova_config.DEFAULT/{NEW_OPTION}.value"
 SERVICE, NOVA_CONFIG = "nova-compute", "/etc/nova/nova.conf"
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
@@ -46,10 +46,13 @@ SHARED_DATA_SOURCES = re.compile(
     r"|override/(plugins|common|configuration)"
     r"|override/configuration/(role|cluster|default_route|remove_ovs_usage)"
 )
-"""The default data sources that have the same path on every node. Asking ConfigDB would hide a missing upload."""
+"""The default data sources that have the same path on every node.
 
-# Runs on Ruby 1.9 and later. ConfigDB stores a Symbol as text with a leading colon. It also keeps a MAC address
-# of digits as text (YAML-01), which an old Ruby would read as a number in base 60.
+The list is hard-coded, because a list from ConfigDB would omit any data source that the plugin failed to upload.
+"""
+
+# Runs on Ruby 1.9 and later. Two patches make the output comparable with ConfigDB's data. Symbols become strings with a
+# leading colon. All-digit MAC addresses remain strings, although old Ruby versions parse them as base-60 numbers.
 _DUMP_FILES = """
 class Symbol; def to_json(*); inspect.to_json; end; end
 class Psych::ScalarScanner; alias_method :convert, :tokenize
@@ -83,7 +86,7 @@ class CheckError(click.ClickException):
 
 
 def list_reported_problems(output: str) -> list[str]:
-    """Return the messages of the problems in a JSON report of ``deploy``, and none for any other output."""
+    """Return the problem messages in a JSON report from ``deploy``, or an empty list for any other output."""
     try:
         return [str(problem["message"]) for problem in json.loads(output)["problems"]]
     except (ValueError, KeyError, TypeError):
@@ -97,12 +100,15 @@ class Master:
     ssh: Sequence[str]
 
     def run(self, *arguments: str, seconds: int = COMMAND_SECONDS) -> str:
-        """Run a command and return its output. Raises ``CheckError``, without the data: it may hold passwords."""
+        """Run a command on the master and return its output.
+
+        Raises ``CheckError`` on failure. The error omits the raw standard output, which may contain passwords.
+        """
         command_name = " ".join(arguments[:2])
         try:
             process = subprocess.run(
                 [*self.ssh, shlex.join(arguments)],
-                # This script's login must not replace the one that is configured on the master.
+                # This script's credentials must not override the credentials that are configured on the master.
                 env={key: value for key, value in os.environ.items() if not key.startswith("OS_")},
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
@@ -125,7 +131,7 @@ class Master:
 
     def run_on_node(self, node: JSONObject, *arguments: str) -> str:
         """Run a command on a node and return its output, whatever its exit code."""
-        # mco takes only one line as an argument. Without a method it would read the nodes from its standard input.
+        # mco arguments must fit on one line. Without --disc-method, mco would read the node list from standard input.
         target_options = ("--json", "--disc-method", "mc", "-I", str(node["id"]))
         command = f"cmd={shlex.join(arguments)}"
         output = self.run("mco", "rpc", *target_options, "execute_shell_command", "execute", command)
@@ -144,12 +150,12 @@ class Master:
             raise CheckError(f"cannot read /etc/hiera on node {node['id']}; check its files") from None
 
     def read_nova_option(self, node: JSONObject, option: str) -> list[str]:
-        """Return the values, in lowercase, that the section ``DEFAULT`` of a node's ``NOVA_CONFIG`` gives an option."""
+        """Return an option's values, in lowercase, from the ``DEFAULT`` section of a node's ``nova.conf``."""
         program = rf"/^\[DEFAULT\]/,/^\[/ s/^{option} *= *//p"
         return self.run_on_node(node, "sed", "-n", program, NOVA_CONFIG).lower().splitlines()
 
     def find_service_problems(self, node: JSONObject) -> Iterator[str]:
-        """Yield why Nova on a node is not running with its current configuration, or would not after a reboot."""
+        """Yield a message if Nova on a node is stopped, is disabled at boot, or may run with outdated configuration."""
         script = "; ".join(_DESCRIBE_SERVICE.strip().splitlines())
         output = self.run_on_node(node, "sh", "-c", script, "sh", SERVICE, NOVA_CONFIG)
         facts = dict(re.findall(r"^(\w+)=(.+)$", output, re.MULTILINE))
@@ -180,7 +186,10 @@ class Master:
 
 
 class PinnedAdapter(HTTPAdapter):
-    """Accepts exactly one certificate. The master's is self-signed, and does not name all of its addresses."""
+    """An HTTPS adapter that accepts only a pinned certificate.
+
+    Normal verification would fail, because the master's certificate is self-signed and omits some of its addresses.
+    """
 
     def __init__(self, pem: str) -> None:
         leaf = pem[pem.index(ssl.PEM_HEADER) : pem.index(ssl.PEM_FOOTER)] + ssl.PEM_FOOTER
@@ -192,7 +201,7 @@ class PinnedAdapter(HTTPAdapter):
 
 
 class Nailgun:
-    """Nailgun's API, with a login from the ``OS_*`` variables. All methods raise ``CheckError``."""
+    """Nailgun's API, with credentials from the ``OS_*`` variables. All methods raise ``CheckError``."""
 
     def __init__(self, url: str, certificate: str) -> None:
         username = os.environ.get("OS_USERNAME") or "admin"
@@ -206,7 +215,7 @@ class Nailgun:
             project_domain_name=domain,
         )
         http = requests.Session()
-        http.trust_env = False  # A connection through a proxy would bypass the adapter's pool, and so the pin.
+        http.trust_env = False  # A proxy connection would bypass the adapter's certificate pinning.
         http.mount("https://", PinnedAdapter(certificate))
         self._session = session.Session(auth, http, verify=False, timeout=COMMAND_SECONDS, redirect=False)
         self._url = url
@@ -231,7 +240,7 @@ class Nailgun:
         return content
 
     def get_environment(self, env: int | None) -> JSONObject:
-        """Return the environment with this ID, or the only one."""
+        """Return the environment with ID ``env``. If ``env`` is None, the master must have exactly one environment."""
         clusters: list[JSONObject] = self.request("GET", "clusters")
         matches = [cluster for cluster in clusters if env in {None, cluster["id"]}]
         if len(matches) != 1:
@@ -251,18 +260,18 @@ class Nailgun:
         return dict(sections[PLUGIN])
 
     def enable_plugin(self, env: int) -> None:
-        """Tick the plugin's box, and change none of its fields (F7)."""
+        """Enable the plugin without changing its settings (F7)."""
         section = self.get_plugin_section(env)
         section["metadata"]["enabled"] = True
         self.request("PATCH", f"clusters/{env}/attributes", {"editable": {PLUGIN: section}})
 
     def list_deployment_ids(self, env: int) -> set[int]:
-        """Return the IDs of the environment's transactions that have a history of tasks."""
+        """Return the IDs of the environment's deployment transactions, which record the tasks that ran."""
         transactions = self.request("GET", f"transactions?cluster_id={env}")
         return {transaction["id"] for transaction in transactions if transaction["name"] == "deployment"}
 
     def list_executed_tasks(self, transaction_ids: Collection[int]) -> set[tuple[str, str]]:
-        """Return the node ID and the task ID of everything that these transactions ran on a node."""
+        """Return a (node ID, task ID) pair for each task that the given transactions ran on a node."""
         return {
             (row["node_id"], row["task_name"])
             for transaction_id in transaction_ids
@@ -271,7 +280,7 @@ class Nailgun:
         }
 
     def deploy(self, env: int, minutes: int) -> list[JSONObject]:
-        """Press Deploy Changes, wait for at most ``minutes``, and return the nodes, all of which are ready."""
+        """Run Deploy Changes, wait up to ``minutes`` for all nodes to become ready, and return the nodes."""
         deadline = time.monotonic() + 60 * minutes
         task = self.request("PUT", f"clusters/{env}/changes", {})
         click.echo(f"Deploying (transaction {task['id']}) ...")
@@ -291,7 +300,7 @@ class Nailgun:
 
 
 def get_data_source(path: str, fqdn: str) -> str | None:
-    """Return the data source of a file below ``/etc/hiera``, or None if the plugin's default list has none."""
+    """Return the data source for a file under ``/etc/hiera``, or None if the file is not synced by default."""
     name = path.removesuffix(".yaml")
     per_node_data_sources = {
         f"override/node/{fqdn}": "override/node",
@@ -356,21 +365,22 @@ def temporary_override(
             master.run(PLUGIN, "override", "unset", key, *scope_options)
             master.run(PLUGIN, "sync", *scope_options, "--from", "mcollective")
         except CheckError as error:
-            # Raising would hide an earlier failure. If there was none, the last comparison finds what is left.
+            # Do not raise, because this could hide an earlier failure. The final comparison detects a leftover
+            # override.
             error.show()
 
 
 def list_overrides(master: Master, env: int, key: str) -> list[JSONObject]:
-    """Return the overrides of a dotted key, including a removed one whose value some service still has."""
+    """Return the overrides of a dotted key, including overrides whose removal has not been deployed yet."""
     overrides = master.query("override", "list", "--env", str(env))["overrides"]
     return [override for override in overrides if override["key"] == key.split(".")]
 
 
 def check_nothing_to_deploy(master: Master, env: int) -> None:
-    """Raise ``CheckError`` if ``configdb-sync deploy`` would run any task, or cannot run one."""
+    """Raise ``CheckError`` if any changes are waiting to be deployed, or if ``deploy`` cannot access Nailgun."""
     plan = master.query("deploy", "--env", str(env), "--dry-run")
     if not plan["deployed_known"]:
-        raise CheckError(f"{PLUGIN} has no login for Nailgun; check that `fuel node` works on the master")
+        raise CheckError(f"{PLUGIN} has no credentials for Nailgun; check that `fuel node` works on the master")
     if plan["batches"]:
         raise CheckError(f"some overrides are not deployed; see `{PLUGIN} deploy --env {env} --dry-run`")
 
@@ -378,10 +388,13 @@ def check_nothing_to_deploy(master: Master, env: int) -> None:
 def check_deploy_command(
     master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], value: str | None, *, option: str, minutes: int
 ) -> None:
-    """Run ``configdb-sync deploy``. Raises ``CheckError`` unless Nova runs with a value, and other nodes run nothing.
+    """Run ``configdb-sync deploy`` and verify the result. Raises ``CheckError`` if a check fails.
 
-    A ``value`` of None means that the option must not be in Nova's file. Fuel's history must agree with the command's
-    report: no task on the nodes of a direct batch (U38), and Nova's task on the other computes.
+    Nova must run with ``option`` set to ``value`` on all compute nodes. If ``value`` is None, the option must be absent
+    from ``nova.conf``.
+
+    Fuel's task history must also agree with the command's report. Nova's task must have run on each compute node,
+    except that no task may run where ``deploy`` wrote the option directly (U38). No task may run on any other node.
     """
     env = computes[0]["cluster"]
     earlier_ids = nailgun.list_deployment_ids(env)
@@ -419,9 +432,9 @@ def check_deploy_command(
 def check_override_reaches_nova(
     master: Master, env: int, key: str, deploy: Callable[[str | None], None], *, value: str, original: str | None
 ) -> None:
-    """Override a key on the computes and deploy it. Then remove the override, and deploy that (U34).
+    """Deploy an override to the compute nodes, then remove the override and deploy the removal (U34).
 
-    ``deploy`` runs a deployment and checks that Nova has the value that it is given.
+    The ``deploy`` callback receives the expected value. It runs a rollout and checks that Nova uses this value.
     """
     if list_overrides(master, env, key):
         raise CheckError(f"{key} has an override, which this check would replace; remove it and deploy first")
@@ -436,7 +449,7 @@ def check_override_reaches_nova(
 
 
 def check_debug_reaches_nova(master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int) -> None:
-    """Check that the readers of ``debug`` are known (U33). Then invert it, and change it back."""
+    """Check that Nova's task is reported as reading ``debug`` (U33). Then toggle the key and revert it."""
     env = computes[0]["cluster"]
     explanation = master.query("lookup", DEBUG_KEY, "--env", str(env), "--node", str(computes[0]["id"]), "--explain")
     readers = sorted({reader["task"] for reader in explanation["readers"] or ()})
@@ -452,7 +465,7 @@ def check_debug_reaches_nova(master: Master, nailgun: Nailgun, computes: Sequenc
 def check_new_option_reaches_nova(
     master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int
 ) -> None:
-    """Add an option to Nova's file, and take it out again."""
+    """Check that a new option can be added to ``nova.conf`` and removed again."""
     for node in computes:
         if master.read_nova_option(node, NEW_OPTION):
             raise CheckError(f"node {node['id']}: {NOVA_CONFIG} has {NEW_OPTION}, which this check would remove")
@@ -471,10 +484,10 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     """Check the plugin on the test master at URL, such as https://10.20.0.2:8443.
 
     Enables the plugin, deploys, sets an override, deploys again, and compares ConfigDB with the nodes' files. Then
-    checks that `configdb-sync deploy` brings an override of debug, a new service option, and their removal to the
-    running Nova on the computes.
+    checks that `configdb-sync deploy` can apply and revert two changes to Nova on the compute nodes: an override of
+    the debug key, and a new service option.
 
-    The plugin must be installed, and the environment must have a compute. If the plugin is already enabled, its
+    The plugin must be installed, and the environment must have a compute node. If the plugin is already enabled, its
     settings are kept. You need an SSH key for root on the master, and the password of Fuel's admin.
     OS_PASSWORD, OS_USERNAME, OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
     """
@@ -505,7 +518,8 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     nodes = nailgun.deploy(env, timeout)
     check_nodes_match_configdb(master, nodes, {})
     check_nothing_to_deploy(master, env)
-    # The removal of this override makes the next `deploy` redeploy the node, which it may do only to a compute.
+    # Use a compute node. After this override is removed, the next `deploy` redeploys the node, and the later checks
+    # fail if tasks run on any other kind of node.
     computes = [node for node in nodes if ROLE in node["roles"]]
     value, scope_options = f"check-{secrets.token_hex(4)}", ("--env", str(env), "--node", str(computes[-1]["id"]))
     with temporary_override(master, OVERRIDE_KEY, value, scope_options, "--data-source", "globals", "--new-key"):

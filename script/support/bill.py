@@ -19,7 +19,8 @@ NATIVE_LIBRARIES: list[dict[str, Any]] = json.loads((SUPPORT / "natives.json").r
 NATIVE_TEXTS = SUPPORT.parents[1] / "third_party/licenses"
 BILL = "bom.cdx.json"
 LICENSE_DIRECTORY = "licenses"
-# The conda package of SQLite has no license text, and that of libuuid has the GPL of the rest of util-linux.
+# SQLite's conda package has no license text. libuuid's package contains the GPL, which applies only to the rest of
+# util-linux.
 REPLACED_TEXTS = {"libsqlite": "sqlite.txt", "libuuid": "libuuid.txt"}
 _LICENSE_FILE_NAME = re.compile(r"licen[sc]e|copying|notice", re.IGNORECASE)
 
@@ -46,7 +47,7 @@ class BundledComponent:
 
 
 def write(root: Path, runtime_packages: Iterable[Mapping[str, Any]] = ()) -> None:
-    """Write the bill and the license texts below ``root``. Requires ``build_tools.load()``.
+    """Write the bill of materials and the license texts below ``root``. Requires ``build_tools.load()``.
 
     ``runtime_packages`` are the conda records of the packages in ``runtime/``. Raises ``BillError``.
     """
@@ -99,7 +100,7 @@ def iter_wheel_components(dist_info: Path) -> Iterator[BundledComponent]:
 
 
 def _read_sbom_versions(directory: Path) -> Iterator[tuple[str, str]]:
-    """Yield the name and version of each component in a wheel's own bills (PEP 770)."""
+    """Yield the name and version of each component in the SBOM files that a wheel includes (PEP 770)."""
     for path in sorted(directory.glob("*.json")):
         for component in json.loads(path.read_text(encoding="utf-8")).get("components", []):
             if "version" in component:

@@ -1,6 +1,6 @@
 """Create ``.venv`` from the lock files. Uses only the standard library, since nothing else is installed yet.
 
-Usage: ``bootstrap.py [dev]``. Stamp files in ``.venv`` make later calls return at once.
+Usage: ``bootstrap.py [dev]``. If the stamp files in ``.venv`` show that it is up to date, nothing is installed.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ VENV = ROOT / ".venv"
 # The old environment stays usable until the new one is complete.
 NEW_VENV = CACHE / "venv.new"
 OLD_VENV = CACHE / "venv.old"
-# The development lock file includes the other one, with the same versions.
+# The development lock file includes all runtime packages, with the same versions.
 LOCKS = {"run": "requirements.txt", "dev": "requirements-dev.txt"}
 CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 """Debian's pip cannot start without this CA bundle."""
@@ -179,7 +179,7 @@ def install_locked_packages(directory: Path, venv_kind: str) -> None:
     # Compiling every module would double the time, and the tests import only a fraction of them.
     options = ["--require-hashes", *(["--no-compile"] if venv_kind == "dev" else [])]
     lock_files = [ROOT / LOCKS[venv_kind]]
-    # The locked pip reads the package index twice as fast as the one that comes with Python 3.11, so it goes first.
+    # Install the pinned pip first, because it reads the package index twice as fast as Python 3.11's bundled pip.
     if pip_entry := PIP_LOCK_ENTRY.search(lock_files[0].read_text(encoding="utf-8")):
         lock_files.insert(0, CACHE / "requirements-pip.txt")
         lock_files[0].write_text(pip_entry[0], encoding="utf-8")
@@ -230,9 +230,10 @@ def bootstrap(venv_kind: str) -> None:
 
 
 def restore_ownership() -> None:
-    """If the project's owner has run a script with sudo, give them the files that root has created there (F11).
+    """After a script has run with sudo, transfer root's files in the checkout to the checkout's owner (F11).
 
-    Otherwise they could neither update nor delete ``.venv`` and ``.cache``. Symbolic links are not followed.
+    Otherwise, the owner could not update or delete ``.venv`` and ``.cache``. This applies only if the owner invoked
+    sudo. Symbolic links are not followed.
     """
     owner_id = ROOT.stat().st_uid
     if os.geteuid() == 0 and owner_id != 0 and os.environ.get("SUDO_UID") == str(owner_id):

@@ -1,4 +1,4 @@
-"""Install the libraries that only the plugin's build needs, since ``pre_build_hook`` may run under any Python."""
+"""Install the plugin's build dependencies on demand, because ``pre_build_hook`` may run outside ``.venv``."""
 
 from __future__ import annotations
 

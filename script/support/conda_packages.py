@@ -1,9 +1,10 @@
 """Install pinned conda-forge packages into a directory, without conda.
 
-A lock file is JSON. You write its ``specs``, such as ``["python 3.13.*"]``; ``conda_packages.py LOCK_FILE...`` solves
-them for x86_64 and glibc 2.17 and writes its ``packages``. Installing reads no index and solves nothing.
+A lock file is a JSON object. Its ``specs`` field is written by hand, for example ``["python 3.13.*"]``. Run
+``conda_packages.py LOCK_FILE...`` to resolve the specs for x86_64 and glibc 2.17 and fill in the ``packages`` field.
+Installation uses only these pinned packages, and does not read the channel's index.
 
-``CONFIGDB_SYNC_CONDA_CHANNEL`` names a mirror of the channel, as a URL or an absolute path.
+To use a mirror, set ``CONFIGDB_SYNC_CONDA_CHANNEL`` to its URL or absolute path.
 """
 
 from __future__ import annotations
@@ -32,11 +33,12 @@ class CondaError(Exception):
 
 
 def install(lock_file: Path, directory: Path, cache: Path, *, prefix: str | None = None) -> Path:
-    """Install the packages of ``lock_file`` into ``directory``, replacing its content, and return it.
+    """Install the packages in ``lock_file`` into ``directory``, replacing its contents. Return the directory.
 
-    Does nothing if they are installed already. Several processes may call it at once. Downloads are kept in ``cache``,
-    and installed files may be hard links into it: do not change them in place. ``prefix`` is the path that is written
-    into the installed files, by default ``directory``.
+    Does nothing if the packages are already installed. Safe to call from several processes concurrently.
+
+    Downloads are kept in ``cache``. Installed files may be hard links into the cache, so do not modify them in place.
+    ``prefix`` is the installation path that is embedded in the files, and defaults to ``directory``.
 
     Raises ``CondaError``.
     """
@@ -80,7 +82,7 @@ def _hold_file_lock(path: Path) -> Iterator[None]:
 
 
 def _call_worker(action: str, request: dict[str, Any], cache: Path) -> Any:
-    """Run py-rattler in a process of its own: its threads never stop, and callers such as the tests fork."""
+    """Run py-rattler in a subprocess, because it leaves threads running, which is unsafe for callers that fork."""
     rattler_dir = install_rattler(cache)
     common_arguments = {"channel": os.environ.get(MIRROR_VARIABLE) or CHANNEL, "cache": str(cache.absolute() / "conda")}
     process = subprocess.run(

@@ -15,8 +15,8 @@ import conda_packages
 import elf_versions
 
 LOCK_FILE = Path(__file__).with_name("cpython.json")
-# Python finds its own files relative to its executable. This prefix is compiled in for the rest: time zones, and
-# OpenSSL's configuration, modules and certificates. It must be a path that only root can write on the master.
+# Python locates its standard library relative to its executable. This built-in prefix is used only for time zones and
+# for OpenSSL's configuration, modules and certificates. On the master, it must be writable only by root.
 PREFIX = "/usr"
 STRIP = "bin/x86_64-conda-linux-gnu-strip"
 UNUSED_MODULES = shutil.ignore_patterns(

@@ -35,7 +35,7 @@ def is_system_python(python: str) -> bool:
 def install(packages: Sequence[str]) -> bool:
     """Install packages as root without starting or enabling their services. Return whether it succeeded.
 
-    If the first attempt fails, the package lists are updated for a second one.
+    If the first attempt fails, update the package lists and retry once.
     """
     arguments = ["install", "-y", "--no-install-recommends", *packages]
     print(f"installing Debian packages: {' '.join(packages)}", file=sys.stderr, flush=True)
@@ -81,9 +81,10 @@ def read_codename() -> str:
 
 
 def find_mirror() -> str:
-    """Return the URI of the mirror from which this machine gets its release of Debian, or else the default one.
+    """Return the URI of this machine's Debian mirror, or the default mirror if none is found.
 
-    Only a source's own index tells Debian from a third party, so this fetches the package lists if there are none.
+    The package lists are needed to distinguish Debian's repositories from third-party repositories, so they are
+    downloaded if they are missing.
     """
     filters = ("Origin: Debian", f"Codename: {read_codename()}", "Identifier: Packages")
     command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", *filters]
@@ -133,7 +134,7 @@ def find_pip_wheel(cache: Path) -> Path | None:
 
 def _prepare_cache(cache: Path) -> list[str]:
     """Create private apt directories below ``cache``, and return the options that make apt use them."""
-    # Private lists need no root. The system's status file still determines what is installed.
+    # Private package lists can be updated without root. The system's status file still determines what is installed.
     for directory in ("lists/partial", "archives/partial"):
         (cache / "apt" / directory).mkdir(parents=True, exist_ok=True)
     return [

@@ -46,7 +46,7 @@ HTTP_TIMEOUT_SECONDS = 120
 PORT_KEY, TRANSPORT_KEY = "syslog.syslog_port", "syslog.syslog_transport"
 TRANSPORT_VALUE = re.compile(rb"""(syslog_transport: ['"]?)(tcp|udp)""")
 
-# Fuel's files contain YAML aliases. The Ruby of its nodes accepts them; Ruby 3.1 and later must be asked to.
+# Fuel's files contain YAML aliases. Ruby on Fuel's nodes accepts them, but Ruby 3.1 and later require `aliases: true`.
 ALIASES_FILE = "yaml_aliases.rb"
 ALIASES_SOURCE = """\
 require 'date'
@@ -62,7 +62,7 @@ end
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
 Puppet's tasks read them. configdb-sync stores these settings in ConfigDB, lets you override them, and has Fuel redeploy
-the nodes that this affects. This demo needs no Fuel: it works on a copy of {source}.
+the affected nodes. This demo does not need Fuel: it works on a copy of {source}.
 """
 CONCLUSION = """
 Next, run `script/lab` as root. It starts a small cloud with a real RabbitMQ and MCollective, in which you can run
@@ -119,7 +119,7 @@ class Session:
         self._console.out(text)
 
     def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0, **variables: str) -> None:
-        """Print a command and its output, or only the first line of that.
+        """Print a command and its output. With ``summary_only``, print only the first line of the output.
 
         Raises ``DemoError`` unless the command exits with ``exit_code``.
         """
@@ -139,7 +139,7 @@ class Session:
             raise DemoError(f"the command ended with exit code {process.returncode} instead of {exit_code}")
 
     def fetch_tenant_token(self) -> str:
-        """Return the tenant's token, and print only the command that gets it. Raises ``DemoError``."""
+        """Return the tenant's token. Print the command but not the token. Raises ``DemoError``."""
         arguments = ("configdb-sync", "tenant", "token", TENANT)
         self.print_command(f"token=$({shlex.join(arguments)})")
         process = subprocess.run(arguments, env=self.environ, check=False, capture_output=True, text=True)
@@ -180,7 +180,7 @@ class Session:
     ) -> requests.Response:
         """Print and send an HTTP request. Raises ``DemoError`` unless the response has the expected status.
 
-        The status is printed too, except for 200, where it is the body that matters.
+        The status is printed too, unless it is 200. In that case, the caller prints the relevant part of the body.
         """
         url = f"{caller.url}/v1.0/{path}"
         self.print_command(f"{method} {url}", prompt=f"{caller.name}>")
@@ -268,7 +268,7 @@ def show_values(session: Session, node_id: str, *keys: str) -> None:
 
 
 def switch_syslog_transport(session: Session, original_files: Mapping[str, bytes]) -> None:
-    """Write the nodes' files as Fuel would after that change in its UI: from its own data, without any override."""
+    """Simulate switching the syslog transport in the Fuel UI, after which Fuel rewrites the files without overrides."""
     for name, content in original_files.items():
         if not (session.nodes / name).is_symlink():
             (session.nodes / name).write_bytes(
@@ -277,7 +277,10 @@ def switch_syslog_transport(session: Session, original_files: Mapping[str, bytes
 
 
 def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
-    """Write what Hiera needs to ``directory``: the node's files and its hierarchy, or Fuel's if it has none."""
+    """Write a node's files and a ``hiera.yaml`` to ``directory``, so that Hiera can run locally.
+
+    If the node has no ``hiera.yaml``, Fuel's default hierarchy is used.
+    """
     # Hiera gets plain copies. It would follow an absolute link to this machine's /etc, and would not recognize a link
     # that a copy tool has turned into a text file.
     datadir = directory / "hiera"
@@ -301,7 +304,7 @@ def damage_file(session: Session, node: NodeSnapshot, name: str) -> Iterator[Non
     """Make one of a node's Hiera files invalid YAML until the block ends."""
     root = session.nodes / f"node-{node.node_id}"
     content = node.files[name].content
-    # The file is found by its content, because its name may be an absolute link, which leads to this machine's /etc.
+    # Find the file by its content, because its path may be an absolute symlink that points into this machine's /etc.
     paths = [root / path for path, candidate in read_files(root).items() if candidate == content]
     try:
         for path in paths:
@@ -333,7 +336,7 @@ def show_tenant(session: Session, node_id: str, environment: str) -> None:
         session.print_paragraph("An operator creates a tenant, and moves the environment's data sources to it:")
         session.send_request(operator, "PUT", TENANT, HTTPStatus.CREATED)
         session.send_request(operator, "POST", f"{old_path}/action/move?dest={TENANT}", HTTPStatus.SEE_OTHER)
-        session.print_paragraph("With its own token, the tenant can read its data, but not that of another tenant:")
+        session.print_paragraph("With its own token, the tenant can read its data, but not another tenant's data:")
         tenant = ApiUser(TENANT, public_url, session.fetch_tenant_token())
         values = session.send_request(tenant, "GET", f"{data_source_path}?level=nodes={node_id}").json()["effective"]
         excerpt = {key: values[key] for key in ("debug", "deployment_id") if key in values}
@@ -382,7 +385,7 @@ def run_demo(session: Session, source: Path) -> None:
     show_values(session, node_id, "debug", TRANSPORT_KEY)
     session.print_paragraph(
         f"Someone switches {TRANSPORT_KEY} in the Fuel UI, and Fuel rewrites the files without the overrides."
-        " After the next sync, the block has both Fuel's change and ours:"
+        " After the next sync, the files contain both Fuel's change and our override:"
     )
     switch_syslog_transport(session, original_files)
     fuel_files = read_files(session.nodes)
@@ -405,13 +408,14 @@ def main() -> int:
         "directory", nargs="?", type=Path, default=EXAMPLE, help="node trees: DIRECTORY/node-<id>/etc/hiera/..."
     )
     parser.add_argument("--keep", action="store_true", help="keep the copy, so that you can try more commands")
-    parser.add_argument("--manifests", type=Path, metavar="DIR", help="your Puppet modules, to show who reads a key")
+    parser.add_argument("--manifests", type=Path, metavar="DIR", help="your Puppet modules, to find a key's readers")
     arguments = parser.parse_args()
     source = arguments.directory.resolve()
     manifests = arguments.manifests or (EXAMPLE_MANIFESTS if source == EXAMPLE else None)
     console = Console(highlight=False, width=None if sys.stdout.isatty() else WIDTH)
     for number in (signal.SIGTERM, signal.SIGHUP):
-        # These must stop the service and remove the copy, as Ctrl-C does. Under nohup, a hangup stays ignored.
+        # Treat these signals like Ctrl-C, which stops the service and removes the copy. Keep ignoring SIGHUP under
+        # nohup.
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.default_int_handler)
     temporary_dir = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))

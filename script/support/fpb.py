@@ -56,7 +56,7 @@ def patch_filter() -> None:
 
 
 def decode_message(record: logging.LogRecord) -> bool:
-    """Filter for the builder's log, which gets the output of commands as bytes."""
+    """Decode a log message from bytes. This logging filter is needed because the builder logs raw command output."""
     if isinstance(record.msg, bytes):
         record.msg = record.msg.decode(errors="replace")
     return True

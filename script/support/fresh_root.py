@@ -1,11 +1,11 @@
-"""Run the README's commands on the last commit, in a new minimal Debian root (F9).
+"""Run the README's commands on the last commit, in a new minimal Debian root file system (F9).
 
-A machine that has run the tests before hides what they take from it without declaring it. The new root has only
-Debian's required packages, apt, and what the README asks the user to install. The commands start with no environment
-variable but CI=true, so a skip that tests/skips.txt does not allow is a failure. They get no data from real clouds.
+This reveals undeclared dependencies, which go unnoticed on a machine that has run the tests before. The new system
+contains only Debian's required packages, apt, and the prerequisites from the README. The only environment variable is
+CI=true, which makes a skipped test fail unless tests/skips.txt allows it. Data from real clouds is not available.
 
-The root uses this machine's network, its Debian mirror, the proxies and logins in /etc/apt and /etc/pip.conf, and its
-local certificate authorities. It is not a security boundary.
+The new system uses this machine's network, Debian mirror and local certificate authorities, and the proxies and
+credentials in /etc/apt and /etc/pip.conf. It is not a security boundary.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ import peers
 PROJECT = Path(__file__).resolve().parents[2]
 CODENAMES = {12: "bookworm", 13: "trixie"}
 USER_PACKAGES = ("python3", "ca-certificates")
-"""What the README asks a user without root to have installed. Root needs nothing."""
+"""The README's prerequisites for unprivileged users. When run as root, the scripts install these packages."""
 USER = "tester"
 SYSTEM_UMASK = 0o022
 CLONE = Path("/srv/configdb-sync")
 PARENT_DIRECTORY = Path("/var/tmp")
-"""A root takes gigabytes, and /tmp is in memory on Debian 13."""
+"""Where the root file system is created. It needs gigabytes, which rules out Debian 13's in-memory /tmp."""
 PROGRAMS = (
     *peers.TOOLS["git"],
     peers.Program("bwrap", "bubblewrap"),
@@ -45,12 +45,12 @@ MACHINE_FILES = (
     *("etc/apt/auth.conf", "etc/apt/auth.conf.d", "etc/apt/mirrors", "etc/pip.conf"),
     *("etc/hosts", "etc/resolv.conf", "usr/local/share/ca-certificates"),
 )
-"""The files that say how this machine reaches its package sources. apt's settings are selected one by one."""
+"""The host files that are copied to give access to package sources. apt's other settings are filtered separately."""
 APT_SOURCE_SETTING = re.compile(r"^Acquire::(?:https?::\S+|Check-Valid-Until|Check-Date) .*\n", flags=re.MULTILINE)
 
 
 class FreshRootError(Exception):
-    """The root cannot be created, or a command has failed in it."""
+    """The root file system cannot be created, or a command in it has failed."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class FreshRoot:
 
     @property
     def umask(self) -> int:
-        """The umask of a login on Debian 13, where a user's new files are writable for the user's own group."""
+        """The user's default umask on Debian 13, which makes an unprivileged user's new files group-writable."""
         return SYSTEM_UMASK if self.user == "root" else 0o002
 
     def create(self) -> None:
@@ -83,7 +83,7 @@ class FreshRoot:
             raise FreshRootError(f"{shlex.join(command)} exited with {exit_code} on {self}")
 
     def wrap_command(self, command: Sequence[str]) -> list[str]:
-        """Return a command line that runs ``command`` in the clone. Its mounts and processes end with it."""
+        """Return a command line that runs ``command`` in the clone, and cleans up its mounts and processes on exit."""
         return [
             *("bwrap", "--die-with-parent", "--unshare-pid", "--unshare-ipc", "--cap-add", "ALL"),
             *("--dev-bind", str(self.directory), "/", "--chdir", str(CLONE), "--proc", "/proc"),
@@ -95,7 +95,7 @@ class FreshRoot:
         ]
 
     def _install_system(self) -> None:
-        """Install the required packages and apt, and for a user without root also ``USER_PACKAGES``."""
+        """Install Debian's required packages and apt. For an unprivileged user, also install ``USER_PACKAGES``."""
         self._copy_source_settings()
         packages = [] if self.user == "root" else [f"--include={','.join(USER_PACKAGES)}"]
         options = ["--mode=root", "--variant=minbase", "--skip=check/empty", f"--keyring={debian.KEYRING}"]
@@ -109,7 +109,7 @@ class FreshRoot:
         run_step([*namespaces, "mmdebstrap", *options, *packages, codename, self.directory, sources])
 
     def _copy_source_settings(self) -> None:
-        """Copy what the root needs to reach this machine's package sources."""
+        """Copy this machine's package source settings into the new system."""
         for name in MACHINE_FILES:
             source, destination = Path("/", name), self.directory / name
             destination.parent.mkdir(parents=True, exist_ok=True)
@@ -151,7 +151,7 @@ def run_step(command: Sequence[str | Path], umask: int = SYSTEM_UMASK) -> None:
 
 
 def prepare_machine() -> None:
-    """Install the programs that create and enter a root. Raises ``FreshRootError`` if this machine cannot do that."""
+    """Install the programs needed to create and enter a root file system. Raises ``FreshRootError`` on failure."""
     if os.geteuid() != 0 or not debian.has_apt():
         raise FreshRootError("this needs root on a Debian machine; elsewhere, run script/test")
     peers.install_programs(PROGRAMS, peers.CACHE)
@@ -177,12 +177,12 @@ def parse_arguments(arguments: Sequence[str]) -> tuple[argparse.Namespace, list[
     )
     parser.add_argument("--release", type=int, choices=CODENAMES, default=max(CODENAMES), help="default: %(default)s")
     parser.add_argument("--root", action="store_true", help="run the commands as root, with nothing installed first")
-    parser.add_argument("--keep", action="store_true", help="keep the root, and print the command that enters it")
+    parser.add_argument("--keep", action="store_true", help="keep the new system, and print the command to enter it")
     return parser.parse_known_args(arguments)
 
 
 def run_in_fresh_root(options: argparse.Namespace, test_arguments: Sequence[str]) -> None:
-    """Create a root, run the demo and the tests in it, and delete it. Raises ``FreshRootError``."""
+    """Run the demo and the tests in a temporary Debian root file system. Raises ``FreshRootError``."""
     # This directory is private, because a proxy's URL may have a password.
     parent = Path(tempfile.mkdtemp(prefix="configdb-sync-fresh-", dir=PARENT_DIRECTORY))
     root = FreshRoot(parent / "system", options.release, "root" if options.root else USER)

@@ -29,7 +29,7 @@ _FILES = {
     "~/.local/state/configdb-sync": "The state directory of other users.",
 }
 _VARIABLES = {
-    "CONFIGDB_SYNC_<NAME>": "Sets the setting of that name, for example CONFIGDB_SYNC_STATE.",
+    "CONFIGDB_SYNC_<NAME>": "Provides the value of the setting NAME, for example CONFIGDB_SYNC_STATE.",
     "CONFIGDB_SYNC_SETTINGS": "The path of the settings file, like --settings.",
     "OS_*": "Keystone credentials, as for the OpenStack clients.",
     "NO_COLOR": "Disables colors if it is not empty.",
@@ -78,7 +78,10 @@ def _render_lines() -> Iterator[str]:
     for name, command in cli.load_commands().items():
         yield from _render_command((name,), command)
     yield ".SH SETTINGS"
-    yield escape_troff("Each can also be set in the settings file or a variable. Commands only take those they use.")
+    yield escape_troff(
+        "Each setting can also be set in the settings file or in an environment variable."
+        " A command accepts only the settings that it uses."
+    )
     for heading, options in collect_shared_options(cli).items():
         yield f".SS {escape_troff(heading)}"
         yield from _render_options(cli, [option for option in options.values() if option.expose_value])
@@ -133,7 +136,7 @@ def _get_summary(command: click.Command) -> str:
 
 
 def write(directory: Path) -> None:
-    """Write both files below ``directory``, laid out as in /usr/share."""
+    """Write the man page and the completion script under ``directory``, laid out as in /usr/share."""
     completion = PortableBashComplete(cli, {}, PROGRAM_NAME, COMPLETION_VARIABLE).source()
     for path, text in ((MAN_PAGE_PATH, render_page()), (COMPLETION_PATH, completion)):
         (directory / path).parent.mkdir(parents=True, exist_ok=True)

@@ -1,8 +1,8 @@
 """Installs the external programs that tests run against, called peers. Standard library only.
 
-The release of Debian is the pin of these programs. A stable release keeps one upstream version of each package for its
-whole life and receives only fixes. An exact version would exist in one release only, and leaves the archive with the
-next fix. Peers from PyPI and conda-forge have lock files, which ``script/lock`` writes.
+Debian packages are not pinned to exact versions. A stable Debian release already keeps the same upstream version of
+each package, and an exact version would disappear from the archive with the next bug fix. Peers from PyPI and
+conda-forge are pinned in lock files, which ``script/lock`` writes.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ TOOLS = {
     "ruby-parse": (RUBY, Program("ruby-parse", "ruby-whitequark-parser")),
     "ss": (Program("ss", "iproute2"),),
 }
-"""The small programs that a test of either suite may ask ``ensure_tool`` for, and what each of them needs."""
+"""The small tools that any test may request with ``ensure_tool``, mapped to the programs that they require."""
 
 NAMESPACE_PROGRAMS = (
     Program("setpriv", "util-linux", relocatable=False),
@@ -72,7 +72,7 @@ CONTAINER_PROGRAMS = (
     Program("ss", "iproute2", relocatable=False),
     *NAMESPACE_PROGRAMS,
 )
-"""The programs that give a node its own processes and network, and that the health checks expect there."""
+"""The programs needed to isolate a test node's processes and network, and to run health checks on the node."""
 
 PEERS: dict[str, tuple[Program, ...]] = {
     "apache": (
@@ -180,7 +180,7 @@ def ensure_tool(name: str) -> str | None:
     return shutil.which(name)
 
 
-@functools.cache  # Without a network, every test would wait for apt to give up.
+@functools.cache  # Try only once. Otherwise, every test on an offline machine would wait for apt to time out.
 def _install_tool(name: str) -> None:
     CACHE.mkdir(exist_ok=True)
     # The tests run in several processes, and apt refuses to run twice at once.
@@ -242,7 +242,8 @@ def _parse_version(directory: Path) -> list[int]:
 def _write_wrappers(program: Program, root: Path, destination: Path) -> Path:
     """Write a script that runs an unpacked program with its unpacked libraries, and return ``destination``.
 
-    Outside ``usr/bin`` the program's siblings get one too, such as ``pg_ctl`` next to ``initdb``.
+    If the program is outside ``usr/bin``, the other programs in its directory are wrapped too. For example, wrapping
+    ``initdb`` also wraps ``pg_ctl``.
     """
     destination.mkdir(exist_ok=True)
     source = program.find_directory(root)

@@ -53,8 +53,11 @@ def bundle_runtime_and_libraries(root: Path, cache: Path) -> None:
 
 
 def write_man_page_and_completion(root: Path) -> None:
-    """Write ``share/`` below ``root``, which must have its runtime already (F11). Raises ``BuildError``."""
-    # The generator imports the commands, whose libraries the Python that runs this hook need not have.
+    """Write the man page and the bash completion to ``share/`` under ``root`` (F11).
+
+    The bundled Python must already be installed under ``root``. Raises ``BuildError``.
+    """
+    # Use the bundled Python. The generator imports the CLI, and the current interpreter may lack its dependencies.
     generator = Path(__file__).with_name("man_page.py")
     command = [str(root / "runtime/bin/python3"), "-B", "-s", str(generator), str(root / "share")]
     environ = {"PYTHONPATH": f"{root}{os.pathsep}{root / 'vendor'}", "PYTHONUTF8": "1"}

@@ -11,15 +11,15 @@ from pathlib import Path
 
 FILE = Path("/usr/sbin/policy-rc.d")
 SYSTEMD_DIRECTORY = Path("/etc/systemd/system")
-# The lab and the tests run private instances of these. Other new units, such as systemd's own, are not ours to disable.
+# The lab and the tests run private instances of these services. Other new units, such as systemd's, must stay enabled.
 _PEER_SERVICES = {
     *("apache2", "corosync", "epmd", "haproxy", "logd", "mariadb", "mcollective", "nginx", "pacemaker"),
     *("postgresql", "prometheus", "puppet", "rabbitmq-server"),
 }
 _VARIABLE = "TESTS_DENY_SERVICE_STARTS"
 _BACKUP_SUFFIX = ".before-tests"
-# Other processes get the machine's own answer. So the file does no harm to an upgrade that runs at the same time, or
-# if a killed installation leaves it behind.
+# For all other processes, this script defers to the machine's original policy. It therefore does not affect a
+# concurrent upgrade, and is harmless if a killed installation leaves it behind.
 _SCRIPT = f"""#!/bin/sh
 # Temporary: denies service starts only to the installation of packages for the tests of configdb-sync.
 [ -z "${_VARIABLE}" ] || exit 101
@@ -29,7 +29,7 @@ _SCRIPT = f"""#!/bin/sh
 
 @contextlib.contextmanager
 def prevent_service_starts(file: Path = FILE) -> Iterator[dict[str, str]]:
-    """Yield the environment with which apt starts no service, and restore the machine's own policy on exit."""
+    """Yield environment variables that prevent apt from starting services. Restore the original policy on exit."""
     backup = file.with_name(file.name + _BACKUP_SUFFIX)
     with _lock_directory(file.parent):
         # If a backup exists or the file is ours, an earlier run was killed.
@@ -47,10 +47,10 @@ def prevent_service_starts(file: Path = FILE) -> Iterator[dict[str, str]]:
 
 @contextlib.contextmanager
 def prevent_starts_at_boot(directory: Path = SYSTEMD_DIRECTORY) -> Iterator[None]:
-    """On exit, disable the peers' services that were enabled within the block (F11).
+    """On exit, disable the test dependencies' services that were enabled inside the ``with`` block (F11).
 
-    A package enables its service whatever the policy says, so RabbitMQ would listen on every address after the next
-    boot. This removes the links as ``systemctl disable`` would, because that program may not be installed.
+    Packages enable their services regardless of ``policy-rc.d``, so RabbitMQ would listen on every address after the
+    next boot. The unit links are removed directly, because ``systemctl`` may not be installed.
     """
     old_links = set(directory.glob("*.wants/*"))
     try:
@@ -63,7 +63,7 @@ def prevent_starts_at_boot(directory: Path = SYSTEMD_DIRECTORY) -> Iterator[None
 
 @contextlib.contextmanager
 def _lock_directory(directory: Path) -> Iterator[None]:
-    """Keep out the installations of other clones, which would take our file or the backup for their own."""
+    """Lock a directory, so that installations from other checkouts cannot change the policy file or its backup."""
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         try:

@@ -25,7 +25,10 @@ PUBLISHED_FILES = (
 
 
 def on_config(config: MkDocsConfig) -> None:
-    """Take the navigation from the index: each heading is a section, and each item that starts with a link a page."""
+    """Build the navigation from ``docs/README.md``.
+
+    Each heading becomes a section, and each list item that starts with a link becomes a page.
+    """
     index = ROOT / "docs/README.md"
     config.nav = [{"Overview": "README.md"}, {"Contents": "docs/README.md"}]
     _introduction, *sections = index.read_text(encoding="utf-8").split("\n## ")
@@ -39,7 +42,7 @@ def on_config(config: MkDocsConfig) -> None:
 
 
 def on_files(files: Files, config: MkDocsConfig) -> None:
-    """Replace what MkDocs has found in ``docs`` with the published files, named by their paths in the repository."""
+    """Replace the files that MkDocs found in ``docs`` with ``PUBLISHED_FILES``, keeping their repository paths."""
     for file in list(files):
         if file.src_dir == config.docs_dir:
             files.remove(file)

@@ -1,7 +1,7 @@
 """Make real requests to the OpenStack APIs on this node (U43). ``real-requests`` runs this under Python 2.7.
 
-The catalog lists the virtual IP, behind which a healthy controller would answer for a broken one. So each request goes
-to the address on which this node listens. The login comes from the ``OS_*`` variables.
+Requests are sent directly to this node's address. The virtual IP in the catalog is unsuitable, because a healthy
+controller could respond and hide a failure on this node. The credentials come from the ``OS_*`` variables.
 """
 
 import contextlib
@@ -22,7 +22,7 @@ NAME = "configdb-sync-check-" + uuid.uuid4().hex[:8]
 
 
 class RequestFailedError(Exception):
-    """An API did not do what it was asked. The message contains no secret."""
+    """An API request failed or returned a wrong result. The message never contains secrets."""
 
 
 class OpenStackApi(object):
@@ -110,7 +110,8 @@ CHECKS = {
 def find_local_url(url):
     """Return this node's own URL for an endpoint, or None if nothing listens on its port.
 
-    Fuel's HAProxy has its own network namespace, so its sockets are not listed. It also ends TLS.
+    Fuel's HAProxy has its own network namespace, so its sockets are not listed. HAProxy also terminates TLS, so the
+    local URL uses plain HTTP.
     """
     parts = urlparse.urlsplit(url)
     sockets = subprocess.check_output(["ss", "-ltn"])  # noqa: S607
@@ -128,8 +129,8 @@ def log_in(url):
     user = {"name": os.environ["OS_USERNAME"], "password": os.environ["OS_PASSWORD"], "domain": domain}
     identity = {"methods": ["password"], "password": {"user": user}}
     scope = {"project": {"name": os.environ["OS_PROJECT_NAME"], "domain": domain}}
-    login = json.dumps({"auth": {"identity": identity, "scope": scope}})
-    headers, body = OpenStackApi(url).send("POST", "/auth/tokens", login)
+    request_body = json.dumps({"auth": {"identity": identity, "scope": scope}})
+    headers, body = OpenStackApi(url).send("POST", "/auth/tokens", request_body)
     token = headers["X-Subject-Token"]
     with OpenStackApi(url, token).delete_afterward("/auth/tokens", {"X-Subject-Token": token}):
         yield token, json.loads(body)["token"]["catalog"]

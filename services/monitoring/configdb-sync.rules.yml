@@ -29,9 +29,9 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: The last run on environment {{ $labels.environment }} failed
+          summary: The last sync of environment {{ $labels.environment }} failed
           description: >-
-            Find the run with `configdb-sync history list --env {{ $labels.environment }}`, then see
+            Find the sync's ID with `configdb-sync history list --env {{ $labels.environment }}`, then see
             `configdb-sync history show ID --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncNodesFailed
         expr: max by (environment, tenant) (configdb_sync_nodes_failed) > 0
@@ -67,7 +67,7 @@ groups:
           summary: Changes to environment {{ $labels.environment }} are waiting for approval
           description: >-
             Review them with `configdb-sync plan --env {{ $labels.environment }}`, which prints the command that
-            settles them.
+            resolves them.
       - alert: ConfigDBSyncWithoutRun
         expr: max by (environment, tenant, kind) (configdb_sync_findings{kind=~"run-missing|node-without-run"}) > 0
         for: 1h
@@ -109,7 +109,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: Nodes of environment {{ $labels.environment }} have other roles in their files than in Fuel
+          summary: Nodes of environment {{ $labels.environment }} have different roles in their Hiera files and in Fuel
           description: Run `configdb-sync watch --last` to see the nodes, and find out who changed their files.
       - alert: ConfigDBSyncServiceDown
         expr: max by (environment, tenant) (configdb_sync_findings{kind="service-down"}) > 0
@@ -123,8 +123,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A rollout has left a batch unchecked in environment {{ $labels.environment }}
-          description: Run `configdb-sync deploy` to finish it or roll it back.
+          summary: A rollout in environment {{ $labels.environment }} stopped before checking the health of a batch
+          description: Run `configdb-sync deploy` to finish the batch or roll it back.
       - alert: ConfigDBSyncValueFailed
         expr: max by (environment, tenant, key, details) (configdb_sync_failed_value_info) > 0
         for: 5m
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: In environment {{ $labels.environment }}, {{ $labels.details }}
           description: >-
-            No further node gets this value. Set another one, or try it again with
+            This value will not be deployed to any more nodes. Set a different value, or retry with
             `configdb-sync deploy --retry --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncNotDeployed
         # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.
@@ -150,4 +150,4 @@ groups:
         labels: {severity: info}
         annotations:
           summary: It is unknown whether the overrides of environment {{ $labels.environment }} are deployed
-          description: That takes Nailgun. Run `configdb-sync status` to see what is missing.
+          description: This check requires access to Nailgun. Run `configdb-sync status` to see what is missing.

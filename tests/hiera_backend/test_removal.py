@@ -108,7 +108,7 @@ def test_node_with_unknown_environment_is_cleaned_only_if_selected_with_node_opt
     nodes_dir = node.root.parent
     result = cli(*REMOVE, "--from", nodes_dir)
     assert (result.code, snapshot_contents(node.root)) == (ExitCode.PARTIAL, installed_state)
-    assert "its environment is unknown" in result.out
+    assert "the node's environment is unknown" in result.out
     assert cli(*REMOVE, "--from", nodes_dir, "--node", "1").code == 0
     assert find_secret_files(node.root) == []
 

@@ -81,7 +81,7 @@ def test_node_keeps_using_its_files_if_configdb_is_unavailable(node: FuelNode) -
 def test_rejected_login_is_a_warning_without_the_password(node: FuelNode) -> None:
     node.configure(hiera_password="CANARY-wrong")
     assert node.run_and_get_status("on").startswith(
-        "warning: Keystone rejected the login of user reader (domain fuel) "
+        "warning: Keystone rejected the credentials of user reader (domain fuel) "
     )
 
 

@@ -34,7 +34,7 @@ Open a second terminal, become root, and try these commands:
 
   . {activate_script}
   mco ping                                 # MCollective's own client finds the nodes
-  configdb-sync doctor                     # so does ours, and it tests their agents
+  configdb-sync doctor                     # finds the nodes too, and tests their agents
   upload_data_to_configdb --env 1          # the task that Fuel runs in a deployment
   configdb-sync status
   configdb-sync override set nova.conf:DEFAULT/cpu_allocation_ratio=4 --all
@@ -44,7 +44,7 @@ Open a second terminal, become root, and try these commands:
   on-node 2 cat /run/nova-compute.json     # the values that the daemon has read
   on-node 2 cat /var/log/console           # why a daemon has crashed
 
-A node has its own /etc, /run, /var/lib and /var/log. All other directories are this machine's.
+A node has its own /etc, /run, /var/lib and /var/log. All other directories are shared with this machine.
 Press Ctrl-C here to stop the cloud and delete its data."""
 
 

@@ -32,7 +32,7 @@ MODULES = PROJECT / "examples/modules"
 TASK = PROJECT / "deployment_scripts/upload_data_to_configdb"
 
 DESCRIPTION = """\
-The example cloud is running: node 1 is a controller, and nodes 2 and 3 are computes.
+The example cloud is running: node 1 is a controller, and nodes 2 and 3 are compute nodes.
   Real:       configdb-sync, its ConfigDB, RabbitMQ, and on each node an MCollective daemon,
               the Hiera files, nova.conf, and Mitaka's oslo.config on Python 2.7.
   Simulated:  Fuel (Nailgun, Astute, Puppet and its MCollective agents), Upstart and Nova.

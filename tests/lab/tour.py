@@ -24,13 +24,13 @@ def run_tour(cloud: LabCloud) -> None:
     _run(cloud, "upload_data_to_configdb --env 1")
     _run(cloud, "configdb-sync tenant list")
 
-    _print_heading("2. Change an option of Nova on all nodes, one node at a time")
+    _print_heading("2. Change a Nova option on all nodes, one node at a time")
     _show_running_values(cloud, RATIO, expected=[8.0, 2.0, 0.0])
     _run(cloud, f"configdb-sync override set {RATIO}=4 --all")
     _run(cloud, "configdb-sync deploy --yes")
     _show_running_values(cloud, RATIO, expected=[4.0, 4.0, 4.0])
 
-    _print_heading("3. Misspell an option: the nodes' oslo.config knows the real names, so you get a warning")
+    _print_heading("3. Misspell an option: the name is checked against oslo.config on the nodes, so you get a warning")
     _run(cloud, f"configdb-sync override set {MISSPELLED_RATIO}=6 --all --dry-run")
 
     _print_heading("4. Deploy a value that crashes Nova: the first node is rolled back, and the rollout stops")

@@ -21,7 +21,7 @@ from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_progr
 from configdb_sync.fuel.nodes.option_definitions import (
     OptionDescription,
     OptionDescriptions,
-    OptionQuestion,
+    OptionQuery,
     RejectedLine,
 )
 from configdb_sync.fuel.nodes.option_facts import parse_texts
@@ -210,7 +210,7 @@ class ServiceNode:
             if str(value) in self.rejected_values and any(map(file.is_outdated, file.readers))
         ]
 
-    def keep_files(self, titles: Mapping[str, Collection[str]], originals: Collection[OptionName]) -> None:
+    def back_up_files(self, titles: Mapping[str, Collection[str]], originals: Collection[OptionName]) -> None:
         """Like the action ``keep``."""
         self.originals = {title: self.originals[title] for _, title in originals if title in self.originals}
         self.originals |= {title: self.options.get(title) for names in titles.values() for title in names}
@@ -220,7 +220,7 @@ class ServiceNode:
         """Like the action ``write``."""
         writes = {title: texts for (name, title), texts in writes.items() if name in self.option_types}
         if any(texts is None and title not in self.originals for title, texts in writes.items()):
-            raise ScriptError("the original lines were not kept")
+            raise ScriptError("the node has no backup of the original lines")
         self.write_options(
             {title: self.originals[title] if texts is None else parse_texts(texts) for title, texts in writes.items()}
         )
@@ -228,7 +228,7 @@ class ServiceNode:
     def restore_files(self, options: Collection[OptionName]) -> None:
         """Like the action ``restore``."""
         if self.saved_options is None:
-            raise ScriptError("the old lines were not kept")
+            raise ScriptError("the node has no backup of the old lines")
         self.write_options({title: self.saved_options.get(title) for _, title in options})
 
 
@@ -241,7 +241,7 @@ def _format_lines(options: Mapping[str, Any], titles: Collection[str]) -> dict[s
 class ServiceBus(Rpc):
     """The nodes by ID. ``calls`` has the script and the node IDs of each request.
 
-    ``installed`` gets the questions about options. Without it, every option passes. ``on_call`` runs when a request
+    ``installed`` gets the queries about options. Without it, every option passes. ``on_call`` runs when a request
     has been added to ``calls``, before any node gets it.
     """
 
@@ -287,18 +287,18 @@ class _SimulatedServices(NodeServices):
         return self._call("health", node_ids, lambda node_id: self.bus.nodes[node_id].check_health())
 
     def describe_options(
-        self, questions: Mapping[str, Sequence[OptionQuestion]]
+        self, queries: Mapping[str, Sequence[OptionQuery]]
     ) -> dict[str, OptionDescriptions | NodeError]:
         if self.bus.installed is not None:
-            return self.bus.installed.describe_options(questions)
+            return self.bus.installed.describe_options(queries)
         return {
             node_id: {
-                question: OptionDescription(
-                    is_rejected=not self.bus.nodes[node_id].rejected_values.isdisjoint(question.texts)
+                query: OptionDescription(
+                    is_rejected=not self.bus.nodes[node_id].rejected_values.isdisjoint(query.texts)
                 )
-                for question in group
+                for query in group
             }
-            for node_id, group in questions.items()
+            for node_id, group in queries.items()
         }
 
     def read_files(self, titles: Mapping[str, Mapping[str, Collection[str]]]) -> dict[str, Any]:
@@ -316,12 +316,12 @@ class _SimulatedServices(NodeServices):
         nodes = self.bus.nodes
         return self._call("lint", node_ids, lambda node_id: nodes[node_id].list_rejected_lines(files[node_id].values()))
 
-    def keep_files(
+    def back_up_files(
         self, titles: Mapping[str, Mapping[str, Collection[str]]], originals: Mapping[str, Collection[OptionName]]
     ) -> dict[str, NodeError | None]:
         nodes = self.bus.nodes
         return self._call(
-            "keep", titles, lambda node_id: nodes[node_id].keep_files(titles[node_id], originals[node_id])
+            "keep", titles, lambda node_id: nodes[node_id].back_up_files(titles[node_id], originals[node_id])
         )
 
     def write_options(self, writes: Mapping[str, OptionWrites]) -> dict[str, NodeError | None]:

@@ -327,7 +327,11 @@ def test_acceptance_names_a_missing_login_after_the_first_deployment(
     settings_path = tmp_path / "settings.yaml"
     settings_path.write_text(yaml.safe_dump({"manifests": yaml.safe_load(settings_path.read_text())["manifests"]}))
     result = master.run_acceptance()
-    assert (result.exit_code, "no login for Nailgun" in result.output, result.output.count("Deploying")) == (1, True, 1)
+    assert (result.exit_code, "no credentials for Nailgun" in result.output, result.output.count("Deploying")) == (
+        1,
+        True,
+        1,
+    )
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ module ConfigdbHiera
       'override/configuration/*' => 'override/configuration/node',
       'override/*' => 'override/hostname'
     }.freeze
-    # These keep their names although they match a pattern.
+    # These paths are used as data source names unchanged, even though they match a pattern.
     LITERAL_NAMES = %w[
       override/plugins override/common override/configuration override/node override/configuration/role
       override/configuration/cluster override/configuration/default_route override/configuration/remove_ovs_usage

@@ -20,7 +20,8 @@ module ConfigdbHiera
       begin
         value = JSON.parse(text, :max_nesting => MAX_NESTING, :create_additions => false)
       rescue JSON::ParserError
-        is_invalid = true # An error raised here would have a cause that quotes the body, and Ruby prints causes.
+        # Raise outside this block. Otherwise Ruby would print the parser error, which quotes the body, as the cause.
+        is_invalid = true
       end
       raise UnavailableError, "#{service} returned invalid JSON" if is_invalid
       return value if value.is_a?(type)

@@ -116,12 +116,13 @@ module ConfigdbHiera
       @login['interface'] || 'public'
     end
 
-    # Keystone does not report which part of a login is wrong, so the error names them all. v2.0 has no domains.
+    # Keystone does not report which credential is wrong, so the error lists the user, the project and their domains.
+    # The v2.0 API has no domains.
     def check_accepted(response, user_domain = nil, project_domain = nil)
       return unless [401, 403].include?(response.status)
       account = "user #{qualify(@login['username'], user_domain)}"
       account += " for project #{qualify(@login['project'], project_domain)}" if @login['project']
-      raise UnavailableError, "#{SERVICE} rejected the login of #{account}; check these names and the password"
+      raise UnavailableError, "#{SERVICE} rejected the credentials of #{account}; check these names and the password"
     end
 
     def qualify(name, domain)
@@ -136,7 +137,7 @@ module ConfigdbHiera
       token = begin
         yield Json.parse_object(response.body, SERVICE)
       rescue KeyError, TypeError, NoMethodError
-        nil # An error raised here would have a cause that may quote the response, and Ruby prints causes.
+        nil  # Raise outside this block. Otherwise Ruby would print the original error, which may quote the response.
       end
       raise UnavailableError, "#{SERVICE} returned a response without a token" unless token
       raise UnavailableError, "#{SERVICE} returned a token without a valid expiration time" unless token.expires_at

@@ -149,7 +149,8 @@ module ConfigdbHiera
       reject("#{name} must look like https://host:port/path")
     end
 
-    # Any other unknown key may be part of a value, as in `{password: ab,cd}`.
+    # Quotes an unknown key only if it resembles a valid name. Other unknown keys may be part of a secret: in
+    # `{password: ab,cd}`, YAML parses `cd` as a key.
     def quote_misspelling(name, valid_names)
       is_similar = valid_names.any? { |valid_name| valid_name[0] == name[0] && name.delete(valid_name).size < 2 }
       is_similar ? " #{name.inspect}" : ''

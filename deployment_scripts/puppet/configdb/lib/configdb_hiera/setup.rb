@@ -2,7 +2,8 @@
 %w[hiera_yaml node installation].each { |name| require File.expand_path("../setup/#{name}", __FILE__) }
 
 module ConfigdbHiera
-  # The `hiera_backend on|off` command, which the plugin's tasks run on a node. Its last line reports the outcome.
+  # The `hiera_backend on|off` command, which the plugin's tasks run on a node. Its last line reports the outcome
+  # (F7).
   module Setup
     DATADIR = '/etc/hiera'
     USAGE = 'usage: hiera_backend on|off [--root DIRECTORY]'
@@ -53,8 +54,8 @@ module ConfigdbHiera
         install(installation, installation.prepare_hiera_yamls(keep_yaml_backend?), out)
       end
 
-      # hiera.yaml is written last, so that a node that cannot use ConfigDB keeps using its files. They have the
-      # overrides too, so that is no reason to stop the deployment (F7).
+      # hiera.yaml is written last, so that a node that cannot use ConfigDB keeps using its files. The files also
+      # contain the overrides, so such a failure is only a warning and does not stop the deployment.
       def install(installation, hiera_yamls, out)
         settings = Node.new(installation.local_path(DATADIR)).settings unless installation.operator_settings?
         installation.link_script

@@ -4,9 +4,9 @@ require 'date'
 module ConfigdbHiera
   # Restores the Ruby types that JSON lacks (docs/design/files.md). Mirrors configdb_sync/basics/hiera/type_marks.py.
   #
-  # ConfigDB stores Symbols, integer keys, dates and times as strings. Type marks, taken from the node's file, record
-  # their positions. A marked string gets its type back only if it is that type's canonical text. New keys and items
-  # take the type that all their siblings share.
+  # ConfigDB stores Symbols, integer keys, dates and times as strings. Type marks record where these types occur in the
+  # node's file. A marked string is converted back only if it is in the type's canonical format. If all existing keys or
+  # items of a collection have the same type, new keys or items are converted to this type too.
   module TypeMarks
     INTEGER = /\A(?:0|-?[1-9][0-9]*)\z/
     DATE = /\A\d{4}-\d{2}-\d{2}\z/

@@ -32,7 +32,7 @@ module ConfigdbHiera
       rescue UnreadableError, NoMemoryError, SignalException, SystemExit
         raise
       rescue Exception => error # In Ruby 1.9, Psych's syntax errors are not StandardErrors.
-        # An error raised here would have a cause that may quote the text, and Ruby prints causes.
+        # Raise outside this block. Otherwise Ruby would print the parser error, which may quote the file's content.
         position = error.respond_to?(:column) && format_position(text, error.line, error.column)
       end
       raise UnreadableError, "#{position || error.class.name}; #{QUOTING_HINT}"
@@ -61,13 +61,14 @@ module ConfigdbHiera
       node.children.each { |child| check_unique_keys(child, text) } if node.children
     end
 
-    # Nodes have a position since Ruby 2.5.
+    # YAML nodes report their position only in Ruby 2.5 and later.
     def self.reject_node(node, text, reason)
       raise UnreadableError, reason unless node.respond_to?(:start_line)
       raise UnreadableError, "#{format_position(text, node.start_line + 1, node.start_column + 1)}: #{reason}"
     end
 
-    # Converts a position of the YAML parser to that of `grep -n`, for which only a line feed ends a line.
+    # Converts a YAML parser position to a line and column that match `grep -n`. YAML recognizes several kinds of line
+    # break, whereas grep counts only line feeds.
     def self.format_position(text, yaml_line, yaml_column)
       earlier_text = text.split(/(#{LINE_BREAK})/).first(2 * [yaml_line - 1, 0].max).join
       "line #{earlier_text.count("\n") + 1}, column #{earlier_text.rpartition("\n").last.size + yaml_column}"

@@ -35,7 +35,8 @@ module ConfigdbHiera
           bytes.force_encoding(text.encoding)
         end
 
-        # Invalid YAML lists the backend if it mentions it, because the operator may still repair the file.
+        # Returns whether `configdb` is one of the backends. If the YAML is invalid, any occurrence of the word counts,
+        # because the operator may still repair the file.
         def lists_backend?(text)
           config = YamlFiles.parse(text)
           config.is_a?(Hash) && [config[:backends]].flatten.map(&:to_s).include?('configdb')

@@ -9,7 +9,7 @@ module ConfigdbHiera
       MASTER_DOMAIN = 'fuel'
       # The base files of Fuel 9 and Fuel 10. A later file overrides an earlier one.
       LAYOUTS = [%w[astute], %w[cluster node]].freeze
-      # Deployment tasks write these files and others read them before the next sync, so ConfigDB's copy may be stale.
+      # These files are written and read by deployment tasks between two syncs, so ConfigDB's copy may be stale.
       FILE_ONLY_SOURCES = %w[
         override/configuration/default_route override/configuration/remove_ovs_usage nodes deleted_nodes old_admin_user
       ].freeze
@@ -68,7 +68,8 @@ module ConfigdbHiera
         { 'ca_file' => string_setting('ca_file') }.select { |_, value| value }
       end
 
-      # Never falls back to the user that uploads, with whom any node could change all others.
+      # Returns the node's Keystone credentials. They never default to the account that uploads the settings, because
+      # any node could use that account to change the settings of all other nodes.
       def login
         domain = string_setting('domain') || (master_keystone? ? MASTER_DOMAIN : Settings::DEFAULT_DOMAIN)
         values = {
