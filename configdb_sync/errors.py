@@ -43,7 +43,10 @@ _LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
 
 
 def identify_cause(message: str, hint: str | None = None) -> str:
-    """Return a key for grouping errors by cause: the message and hint without paths, nodes and request IDs."""
+    """Return a key for grouping errors by cause.
+
+    The key consists of the message and the hint, with any paths, nodes and request IDs removed.
+    """
     return _LOCATION.sub("", f"{message} {hint}")
 
 
@@ -202,7 +205,7 @@ class FileChangedError(NodeFileError):
 
 
 class UnsafeError(ConfigDBSyncError):
-    """The safety check withheld a change (F5, RUN-01)."""
+    """A change was withheld because it removes too many keys and has not been approved (F5, RUN-01)."""
 
 
 class DecisionRequiredError(ConfigDBSyncError):
@@ -236,7 +239,7 @@ class OutOfTimeError(ConfigDBSyncError):
 
 
 class PlanChangedError(ConfigDBSyncError):
-    """The current plan does not have the expected digest. Nothing was changed."""
+    """The plan no longer matches the digest of the plan that the user reviewed. Nothing was changed."""
 
 
 class BusError(ConfigDBSyncError):

@@ -39,7 +39,7 @@ class Config:
     the changed data. These methods can raise the following errors:
 
     - ``SettingsError`` or ``UnknownNameError`` if an argument is invalid. Nothing has changed in that case.
-    - ``BusyError`` if a sync keeps the environment locked.
+    - ``BusyError`` if the method times out while waiting for a sync to release the environment lock.
     - ``ConfigDBError`` if a request to ConfigDB fails.
     """
 
@@ -61,8 +61,8 @@ class Config:
             data_source: The name of the data source, such as ``globals``.
             key: The key to read. By default, the whole document is returned.
             level: The level to read, such as ``nodes=2``.
-            kind: Pass ``"values"`` or ``"overrides"`` to read that document at this level instead of the effective
-                data.
+            kind: Pass ``"values"`` or ``"overrides"`` to read only the values or only the overrides that are stored at
+                ``level``. By default, the effective data is read.
             show_secrets: Pass False to mask secrets. They are unmasked by default, so that the result can be written
                 back.
 
@@ -91,8 +91,8 @@ class Config:
     ) -> dict[str, tuple[Json, str]]:
         """Return effective values together with the levels that they come from.
 
-        The result maps each key to a ``(value, level)`` pair. It contains only ``key`` if you specify one, and all
-        top-level keys otherwise.
+        The result maps each key to a ``(value, level)`` pair. If you specify ``key``, the result contains only that
+        key. Otherwise, it contains all top-level keys.
         """
         path = () if key is None else parse_key(key)
         with self._open_documents() as documents:
@@ -175,7 +175,7 @@ class Config:
     ) -> RawResult:
         """Write raw overrides.
 
-        A raw override blocks any rules that apply to the same top-level key.
+        While a top-level key has a raw override, rules cannot change that key or the keys nested in it.
 
         Args:
             values: A mapping of keys to JSON values, or a sequence of ``(key, value)`` pairs. If the key is None, the

@@ -88,8 +88,8 @@ class Environment:
     def check_tenant(self) -> None:
         """Check that the ``tenant`` passed to ``Workspace`` owns this environment (F11).
 
-        A new environment passes the check, because it has no owner yet. Plans, rollouts and syncs run this check
-        automatically, except for syncs that are part of a Fuel deployment.
+        A new environment passes the check, because it has no owner yet. The check runs automatically before each plan,
+        rollout and sync, unless the sync is part of a Fuel deployment.
 
         Raises:
             SettingsError: A different tenant owns the environment.
@@ -135,14 +135,16 @@ class Environment:
 
         Args:
             node, role: Limit the plan to these nodes or roles. By default, all nodes are included.
-            accept: Resolve ambiguous changes in favor of the ``"node"`` or of ``"configdb"``.
+            accept: The side whose value is used when a node's file differs from ConfigDB and the sync cannot determine
+                which value is correct: ``"node"`` or ``"configdb"``.
             node_changes: How to handle changes that were made to the files on a node (U36). ``"upload"`` uploads them
-                to ConfigDB. ``"keep"`` leaves them in the files without uploading them. ``"undo"`` restores the files,
-                even if a sync outside a deployment has already uploaded the changes.
+                to ConfigDB. ``"keep"`` leaves them in the files without uploading them. ``"undo"`` reverts them in the
+                files. It also reverts changes that an earlier sync has already uploaded, unless that sync was part of a
+                Fuel deployment.
             listener: An object that is notified as each node finishes.
 
         Raises:
-            SettingsError: An argument is invalid, or the source is missing.
+            SettingsError: An argument is invalid, or the source of the nodes' files is missing.
             ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
         from configdb_sync.api.wiring import runs
@@ -170,8 +172,8 @@ class Environment:
     ) -> Report:
         """Upload the nodes' settings, write the effective data to their files, and return a report (U14).
 
-        Once the sync has started to process nodes, failures are reported instead of raised. Always check
-        ``Report.exit_code``.
+        Once the sync has started to process nodes, failures are recorded in the returned report instead of being
+        raised. Always check ``Report.exit_code``.
 
         Args:
             node, role, accept, node_changes, listener: See ``plan``.
@@ -185,8 +187,8 @@ class Environment:
             supervise: A function that returns a context manager, such as a watchdog. The sync runs inside that context.
 
         Raises:
-            SettingsError: An argument is invalid, or the source is missing.
-            BusyError: Another run keeps the environment locked.
+            SettingsError: An argument is invalid, or the source of the nodes' files is missing.
+            BusyError: Another run did not release the environment lock in time.
             PlanChangedError: The current plan does not match ``digest``.
             ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
@@ -225,11 +227,13 @@ class Environment:
 
         - On newly installed nodes, it makes the services load their overridden options. It never restarts services on a
           controller.
-        - On existing nodes that received a change outside a rollout, it only checks the health of the services.
-        - If a daemon is down, it blocks the change.
-        - If Fuel's tasks may have reset an option in a running daemon, it marks the option as not deployed.
+        - On existing nodes where Fuel deployed an override change outside a rollout, it checks the health of the
+          services without restarting them.
+        - If a daemon is down, the method blocks the override change, so that the change is not deployed to more nodes.
+        - If Fuel's tasks may have restarted a daemon without the overridden value of an option, the method marks the
+          option as not deployed.
 
-        The method does nothing while a rollout is running or has left an unfinished batch.
+        The method does nothing while a rollout is running, or if an earlier rollout left an unfinished batch.
 
         Raises:
             RolloutFailedError: A service remains down.
@@ -262,14 +266,15 @@ class Environment:
                 on such nodes (U38).
             retry: Also deploy changes that failed earlier and have not been corrected. By default, they remain blocked
                 (U39).
-            batch: The number of nodes per batch, such as ``5`` or ``"20%"``. It does not apply to cluster members and
-                canary nodes, which are deployed first.
-            together: Deploy all members of these clusters, such as ``"controller"``, concurrently instead of one at a
-                time (U37).
+            batch: The number of nodes per batch, such as ``5`` or ``"20%"``. Cluster members (such as controllers) and
+                canary nodes (which test a change for the other nodes) are deployed first, regardless of this size.
+            together: The names of clusters, such as ``"controller"``, whose members should all be deployed
+                concurrently. By default, members are deployed one at a time (U37).
             noop: Run Puppet in noop mode, so that nothing is changed or deployed.
 
         Raises:
-            SettingsError: An argument is invalid. This includes the removed ``quick`` and ``task`` arguments.
+            SettingsError: An argument is invalid. The ``quick`` and ``task`` arguments are no longer supported and also
+                cause this error.
             ConfigDBSyncError: A request to ConfigDB or Nailgun failed.
         """
         from configdb_sync.api.wiring import rollout
@@ -303,14 +308,14 @@ class Environment:
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
 
-        Services may restart. The rollout stops if a task fails, or if a health check that passed before a batch fails
-        after it. If an interrupted rollout left an unfinished batch, that batch is finished first.
+        Services may restart. The rollout stops if a task fails, or if a batch causes a previously passing health check
+        to fail. If an interrupted rollout left an unfinished batch, that batch is finished first.
 
         If only service options have changed on a node, they are written directly, without running Fuel tasks. If that
         node then fails, the options are rolled back (U38).
 
-        Once the rollout has started its work, failures are reported instead of raised. Always check
-        ``RolloutReport.exit_code``. If an exception is raised, its notes describe any unfinished work.
+        Once the rollout has started its work, failures are recorded in the returned report instead of being raised.
+        Always check ``RolloutReport.exit_code``. If an exception is raised, its notes describe any unfinished work.
 
         Args:
             node, role, redeploy, retry, batch, together, noop: See ``plan_rollout``.
@@ -319,12 +324,13 @@ class Environment:
                 seconds.
             allow_stop: The services that the change is expected to stop, as names or glob patterns.
             allow_degraded: Deploy a cluster member even if another member is offline or unhealthy.
-            allow_agent_restart: Restart Neutron's L3 and DHCP agents if they have not loaded an option. The restart
-                interrupts network traffic.
+            allow_agent_restart: Restart Neutron's L3 and DHCP agents if they have not loaded an option's new value. The
+                restart interrupts network traffic.
             allow_saved_changes: Run Fuel tasks even if this also applies changes that were saved in Fuel but not yet
                 deployed.
-            confirm: A function that receives the plan and returns whether to proceed. It is called again if the sync
-                extends the plan. By default, the rollout proceeds without confirmation.
+            confirm: A function that receives the plan and returns whether to proceed. If syncing the nodes reveals more
+                changes to deploy, the function is called again with the new plan. By default, the rollout proceeds
+                without confirmation.
             listener: An object that is notified of each sync, each batch, the progress of Fuel's transactions, and each
                 wait for services to become healthy.
             interruption: Call this object's ``request`` method to stop the rollout without leaving an unfinished batch
@@ -384,8 +390,9 @@ class Environment:
             node, role: The nodes on which to look up the key. At least one node is required, and the value must be the
                 same on all of them.
             merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is ``first``, with
-                two exceptions. The ``configuration`` key is merged, as it is in all Fuel tasks. With ``explain``, if
-                all tasks that may read the key use the same behavior, that behavior is the default.
+                two exceptions. First, the ``configuration`` key is merged, because all Fuel tasks merge it. Second,
+                ``explain`` changes the default to the behavior that the key's readers (the tasks that may read it) use,
+                provided that they all use the same behavior.
             explain: Also list the documents that contain the key, and the tasks that may read it (U33).
             files: Read the nodes' files from this directory instead of using ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's hierarchy.
@@ -393,8 +400,8 @@ class Environment:
             show_secrets: Do not mask secrets in the result's ``display_value`` and explanation. The result's ``value``
                 is never masked.
             ask_nodes: Query the nodes if the key is a service option that is not set in Hiera. The result is then the
-                value in the service's configuration file, or the service's default. An explanation also includes the
-                option's type and help text (U38).
+                value in the service's configuration file, or the service's default. With ``explain``, the result also
+                includes the option's type and help text (U38).
 
         Raises:
             SettingsError: An argument is invalid, or the selected nodes have different values.
@@ -431,7 +438,8 @@ class Environment:
             value: Return only the keys whose value matches this glob pattern.
             exact: Treat ``value`` as a literal value instead of a glob pattern.
             node, role: Search only these nodes or roles. By default, all nodes are searched.
-            show_secrets: Do not mask secrets. A masked secret matches only if ``value`` equals it exactly.
+            show_secrets: Do not mask secrets. While secrets are masked, glob patterns do not match them, so ``value``
+                must be the exact secret.
 
         Raises:
             SettingsError: An argument is invalid.

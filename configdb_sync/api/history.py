@@ -134,7 +134,7 @@ class History:
         Raises:
             UndoConflictError: The same rules or keys were changed again later.
             SettingsError: ``entry_id`` is unknown or refers to a sync run.
-            BusyError: A sync keeps the environment locked.
+            BusyError: A sync did not release the environment lock in time.
             ConfigDBError: A request to ConfigDB failed.
         """
         hint = "a run cannot be undone: undo the change that it applied, and sync again"

@@ -28,7 +28,7 @@ class KnownNode(Node):
     """A node that has been synced.
 
     Attributes:
-        is_missing: Whether the last full sync failed to find the node.
+        is_missing: Whether the last sync of all nodes failed to find the node.
         is_removed: Whether the node no longer exists.
     """
 
@@ -116,9 +116,9 @@ class EnvironmentNodes:
     ) -> ForgetResult:
         """List or delete the data that is stored for nodes that no longer exist.
 
-        A node no longer exists if it is neither in Nailgun nor in the environment's source directory. If neither of
-        these is configured, the source directory of the last sync is checked. Failures to delete a document are
-        reported in the result.
+        A node is considered to exist if Nailgun lists it, or if the ``Environment.source`` directory contains it. If
+        neither Nailgun nor a source is configured, the directory that the last sync read from is checked instead.
+        Failures to delete a document are reported in the result.
 
         If the environment itself was deleted in Fuel, forgetting all of its nodes also forgets the environment. The
         ``status`` and ``watch`` commands then omit it (U29).
@@ -126,8 +126,8 @@ class EnvironmentNodes:
         Args:
             node: The nodes to forget. The default is every node that no longer exists.
             remove: Delete the data. By default, the data is only listed.
-            remove_overrides: Also delete nodes that have node-specific rules or raw overrides. By default, such nodes
-                are kept.
+            remove_overrides: Also delete a node's data if the node has its own rules or raw overrides. By default, the
+                data of such nodes is kept.
         """
         names = parse_names(node, "node")
         if remove_overrides and not remove:

@@ -66,7 +66,7 @@ class Overrides:
     nodes' files change at the next sync. These methods can raise the following errors:
 
     - ``SettingsError`` if an argument is invalid. Nothing has changed in that case.
-    - ``BusyError`` if a sync keeps the environment locked.
+    - ``BusyError`` if the method times out while waiting for a sync to release the environment lock.
     - ``ConfigDBError`` if a request to ConfigDB fails.
     """
 
@@ -110,9 +110,10 @@ class Overrides:
                 the key from.
             new_key: Allow keys that do not exist on any of the selected nodes. This is not required for service options
                 under ``configuration``, or for top-level keys that a Puppet manifest reads (U33).
-            new_node: Allow a node or role that has not been synced yet, or that does not have the service whose option
-                is being set.
-            change_type: Keep the type of each new value. By default, it is converted to the type of the current value.
+            new_node: Allow a node or role that has not been synced yet. Also allow setting a service option on nodes
+                that do not have the service.
+            change_type: Allow a new value to have a different type than the current value. By default, the new value is
+                converted to the current value's type.
             dry_run: Validate the change and return the result without changing anything.
         """
         assignments = values.items() if isinstance(values, Mapping) else values
@@ -212,8 +213,9 @@ class Overrides:
         Raw overrides are not included.
 
         Args:
-            name: The value of the file's ``name`` field, which identifies the file as the manager of its rules. The
-                default is a random name, so that applying one export with ``prune`` never removes the rules of another.
+            name: The value of the file's ``name`` field. When the file is applied, its rules are marked as managed by
+                this name. The default is a random name, so that applying the file with ``prune`` never removes rules
+                that came from a different export.
             show_secrets: Write secrets in clear text. By default, they are replaced with references to environment
                 variables.
         """
@@ -242,7 +244,8 @@ class Overrides:
             node, role, all_nodes: The nodes that the rules apply to, if the file is in Fuel's ``openstack-config``
                 format (U38).
             prune: Remove the rules that the file manages but no longer declares.
-            force: Take over conflicting rules, and replace the stored rules document if it is damaged.
+            force: Let the file replace and manage existing rules that conflict with it. If the document that stores the
+                rules is damaged, replace that document too.
             reason: The reason to record in the history. The reasons for individual rules are read from the file.
             new_key, new_node, change_type, dry_run: See ``set_many``.
 
@@ -285,8 +288,8 @@ class Overrides:
             node, role: Return only the overrides that apply to these nodes or roles.
             expiring: Return only the rules that expire within this duration or by this date, including expired rules.
             show_secrets: Do not mask secrets.
-            include_removed: Also return a ``RemovedOverride`` for each removed or expired override whose removal has
-                not been synced and deployed yet.
+            include_removed: Also return overrides that were removed or have expired, as ``RemovedOverride`` objects.
+                Such an override is listed until its removal has been synced and deployed.
             refresh: Query Nailgun for the tasks that have run, instead of using the last stored result (U34). Overrides
                 can be reported as deployed only if both Nailgun and the Puppet manifests are available.
         """

@@ -54,8 +54,8 @@ class _StoredSecrets:
 class ServiceApi:
     """Thread-safe access to ConfigDB documents, for the tenant service and for status reports.
 
-    The methods raise ``ConfigDBError`` on failure. They raise its subclass ``DamagedRulesError`` if the rules cannot be
-    read, because the rules determine which values must be masked.
+    The methods raise ``ConfigDBError`` on failure. If the stored rules cannot be read, the methods raise the subclass
+    ``DamagedRulesError``. They cannot continue without the rules, which determine the values to mask.
     """
 
     session: Session
@@ -90,7 +90,7 @@ class ServiceApi:
         expiring: str | None,
         node: str | None = None,
     ) -> Sequence[OverrideStatus]:
-        """Return the rules and raw overrides with their states, optionally only for the node with the ID ``node``."""
+        """Return the rules and raw overrides with their states. Pass a node ID as ``node`` to filter by node."""
         return self.environment(environment_id).overrides.list(node=node, expiring=expiring, refresh=False)
 
     def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
@@ -155,15 +155,18 @@ class ServiceApi:
             yield
 
     def read_effective(self, address: DocumentAddress) -> Document:
-        """Return a document's effective data, with only the values of sensitive rules masked."""
+        """Return a document's effective data, masking the values of rules that are marked as ``sensitive``.
+
+        Other secrets are not masked. Use ``read_masked_effective`` to mask all secrets.
+        """
         _, masked_document = self._read_plain_and_masked(address)
         return masked_document
 
     def read_masked_effective(self, address: DocumentAddress) -> Document:
         """Return a document's effective data as a tenant may see it, with all secrets masked (T17).
 
-        Every secret is replaced with the same placeholder. Copies of secrets from the environment's other documents are
-        masked too, as is this service's password.
+        Every secret is replaced with the same placeholder. A value is also masked if it repeats a secret from another
+        document in the environment, or this service's own password.
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])

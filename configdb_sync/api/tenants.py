@@ -140,7 +140,7 @@ class Tenants:
         return TenantDeletion(environments, from_microseconds(deletion.purge_after))
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
-        """Recover a tenant that is marked for deletion, and return the environments in which syncing resumes."""
+        """Cancel a tenant's pending deletion, and return the environments where its data will be synced again."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             return [
@@ -254,8 +254,8 @@ class Tenants:
     def get_token(self, tenant_id: str) -> str:
         """Return a tenant's token for the public endpoint of the tenant service.
 
-        The tenant's users authenticate with this token, unless the endpoint uses Keystone. The tenant must exist. If it
-        is purged and created again with the same ID, the token changes (T16).
+        The tenant's users authenticate with this token, unless the endpoint uses Keystone. The tenant must exist. If
+        the tenant is purged and created again with the same ID, the token changes (T16).
         """
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
@@ -299,7 +299,10 @@ class Tenants:
 
     # This method is defined last, because it would shadow the built-in `list` in any later annotations.
     def list(self, *, recoverable: bool = False) -> Sequence[TenantInfo]:
-        """Return the tenants ordered by ID. With ``recoverable``, return those marked for deletion instead."""
+        """Return the tenants ordered by ID.
+
+        If ``recoverable`` is true, return only the tenants that are marked for deletion.
+        """
         with self._open_registry() as registry:
             tenants = registry.list_tenants(None, _NO_LIMIT, recoverable=recoverable).items
         return [build_tenant_info(tenant) for tenant in tenants]
@@ -313,7 +316,10 @@ def render_policy_sample() -> str:
 
 
 def validate_policy_file(path: Path) -> dict[str, str]:
-    """Return the rules of a policy file. Raises ``SettingsError`` if it is invalid, or a rule has no effect."""
+    """Validate an access policy file, and return its policy rules.
+
+    Raises ``SettingsError`` if the file is invalid or contains a rule that has no effect.
+    """
     from configdb_sync.infrastructure.policy import files, rules  # Imported lazily, because it loads oslo.policy.
 
     checks, _stamp = files.read_policy_file(path, rules.build_default_rules(), strict=True)

@@ -31,7 +31,7 @@ __all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]
 
 
 class Workspace:
-    """The entry point of the Python API, which combines a state directory with its settings.
+    """The entry point of the Python API. A workspace consists of a state directory and its settings.
 
     Args:
         state: The path of the state directory.
@@ -104,7 +104,7 @@ class Workspace:
 
         1. The ``env`` setting.
         2. The environment of the nodes in the ``source`` directory, if they all belong to the same environment.
-        3. The only known environment, not counting environments that were deleted in Fuel.
+        3. The known environment, if there is exactly one. Environments that were deleted in Fuel are not counted.
 
         Args:
             id: The environment's ID in Fuel.
@@ -149,7 +149,8 @@ class Workspace:
     def approve(self, digest: str) -> int | None:
         """Approve a set of unsafe changes that a sync would otherwise withhold (F5).
 
-        The approval is used once, by the next sync that finds exactly the same set of changes.
+        A change is unsafe if, for example, it would remove too many of a document's keys. The approval is used once, by
+        the next sync that finds exactly the same set of changes.
 
         Args:
             digest: The ``unsafe_digest`` of a plan or report.

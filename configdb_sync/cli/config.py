@@ -142,8 +142,10 @@ def set_value(
 ) -> ExitCode:
     """Write a value at a level of the hierarchy.
 
-    Without --key, the command writes the whole data source. A sync overwrites the values at a node's level, so use
-    `override set` to change a setting on a node.
+    Without --key, the command writes the whole data source.
+
+    Values that you write at a node's level are overwritten by a sync. To change a setting on a node, use `override set`
+    instead.
     """
     raw_result = env.config.set(key=key, value=_read_value(key, value, value_file, type_name), **options)
     return show_raw_change(raw_result, "set", dry_run=options["dry_run"])
@@ -184,9 +186,9 @@ def override(
 ) -> ExitCode:
     """Write a raw override.
 
-    A raw override replaces a whole top-level key on all nodes at or below the level, so Fuel's later changes to that
-    key have no effect. A raw override at a node's level also blocks the rules for that key. To change only the key that
-    you specify, use `configdb-sync override set`.
+    A raw override replaces a whole top-level key on all nodes at or below the level. If Fuel changes that key later,
+    the change has no effect. At a node's level, a raw override also prevents the rules for that key from being applied.
+    To change only the key that you specify, use `configdb-sync override set`.
     """
     values: list[tuple[str | KeyPath | None, Json]] = [
         parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments

@@ -75,8 +75,9 @@ class ChangedKeyOutput(KeyedOutput, frozen=True):
 class ValueOutput(KeyedOutput, frozen=True):
     """The current and the planned value of a key or service option on a group of nodes. Secrets are masked.
 
-    ``before`` and ``after`` are null unless their kind is ``value`` or ``default``. The kind ``default`` means that the
-    option is not set in its configuration file. The kind ``fuel`` means that Fuel tasks will determine the value.
+    The current value (``before``) and the planned value (``after``) each have a kind. A value is null unless its kind
+    is ``value`` or ``default``. The kind ``default`` means that the option is not set in its configuration file. The
+    kind ``fuel`` means that Fuel tasks will determine the value.
     """
 
     key: list[str]
@@ -141,9 +142,12 @@ class FailedValueOutput(KeyedOutput, frozen=True):
 class RolloutPlanOutput(Struct, frozen=True):
     """The rollout plan, which describes the actions that ``deploy`` would take.
 
-    ``together``, ``needs_tasks`` and ``left_out`` each map a node ID to a reason. ``restarts`` maps a node ID to the
-    daemons that will restart to read changed options, and omits nodes that could not be queried. ``interruptions`` is
-    the subset of ``warnings`` that may affect cloud users.
+    ``together`` explains why a node shares a batch with other members of its cluster. ``needs_tasks`` explains why a
+    node must run Fuel tasks. ``left_out`` explains why a node cannot be fully deployed or synced. All three are keyed
+    by node ID.
+
+    ``restarts`` lists the daemons that will be restarted, by node ID. Nodes that could not be queried are omitted.
+    ``interruptions`` repeats the ``warnings`` about effects that cloud users may notice.
     """
 
     environment: int
@@ -198,8 +202,10 @@ class RolloutReportOutput(Struct, frozen=True):
     """The result of ``deploy``.
 
     Each planned node appears in ``deployed``, ``rolled_back``, ``not_started`` or ``undeployed``. A node is in
-    ``undeployed`` if its batch started but some of its keys were not deployed. ``unfinished_keys`` lists keys whose
-    changes did not fail, but are blocked until a rollout succeeds. ``syncs`` contains sync run IDs.
+    ``undeployed`` if its batch started but some of its keys were not deployed.
+
+    The keys in ``unfinished_keys`` remain blocked until a rollout succeeds. Unlike failed values, they can be deployed
+    without ``--retry``. ``syncs`` contains sync run IDs.
     """
 
     exit_code: int
@@ -404,10 +410,12 @@ def deploy(
 ) -> ExitCode:
     """Redeploy the nodes whose overrides have changed.
 
-    Shows the plan and asks for confirmation. Then deploys one controller at a time, one canary node per other role, and
-    the rest in batches. Service options are written without Fuel tasks. Services may restart. Stops if a task or a
-    health check fails. Until the rollout succeeds, the change is blocked on nodes whose batch has not started, even if
-    Fuel deploys them. Ctrl-C rolls back or finishes the current batch. Exits with 3 if a key remains undeployed.
+    After you confirm the plan, deploys the controllers one at a time, then one canary node for each other role, then
+    the rest in batches. Service options are written without Fuel tasks. Services may restart.
+
+    The rollout stops if a task or a health check fails. Until the rollout succeeds, not even Fuel can deploy the change
+    to nodes whose batch has not started. Ctrl-C stops the rollout after rolling back or finishing the current batch.
+    The exit code is 3 if a key remains undeployed.
     """
     if yes and dry_run:
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")

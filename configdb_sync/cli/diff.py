@@ -40,7 +40,10 @@ _MAX_VALUE_LENGTH = 60
 
 
 class ValueOnNodes(msgspec.Struct):
-    """A value, with secrets masked, and the nodes that have it. ``value`` is omitted if the nodes lack the key."""
+    """One value of a compared key, and the nodes that have this value.
+
+    Secrets are masked. ``value`` is omitted if the key does not exist on these nodes.
+    """
 
     environment: int
     nodes: tuple[str, ...]

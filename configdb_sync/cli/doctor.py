@@ -37,9 +37,8 @@ class DoctorReport(msgspec.Struct):
 def doctor(session: Session, *, environment: int | None, output_format: str, **selection: Any) -> ExitCode:
     """Show all settings and test every connection.
 
-    Prints each setting and where it comes from, and reads the databases in full to detect corruption. Then checks
-    Keystone, ConfigDB, Nailgun, the manifests, the services, the broker and the nodes, and verifies that the plugin is
-    enabled.
+    Prints each setting and where it comes from. Reads the databases in full to detect corruption. Then checks Keystone,
+    ConfigDB, Nailgun, the manifests, the services, the broker and the nodes, and verifies that the plugin is enabled.
 
     Use --node or --role to check only some nodes. Nodes must reply within 5 seconds, unless you set --mco-timeout.
 

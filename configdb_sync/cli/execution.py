@@ -1,7 +1,7 @@
 """Run a sync from the command line, and print plans and reports (U14, F5).
 
-This module also terminates a sync that hangs, and produces the log and exit code that Fuel expects when the sync runs
-as a deployment stage.
+This module also terminates a sync that hangs. When the sync runs as a deployment stage, the module produces the log and
+the exit code that Fuel expects.
 """
 
 from __future__ import annotations
@@ -98,14 +98,19 @@ class StageTask:
     """Handles the log and exit code of a command that runs as a stage of a Fuel deployment.
 
     Regardless of the outcome, the last log line tells the operator what to do, and the exit code determines whether
-    Fuel continues. ``policy`` is the default failure policy until the settings have been loaded.
+    Fuel continues.
+
+    ``policy`` determines which failures stop the deployment. The default policy applies until the settings are loaded.
     """
 
     stage: Stage
     policy: FailurePolicy = DEFAULT_POLICY
 
     def run(self, command: Callable[[], ExitCode]) -> ExitCode:
-        """Call the command, and turn any error other than a usage error into a log line and an exit code."""
+        """Call the command and return its exit code.
+
+        Errors are logged and converted to an exit code. Only usage errors propagate to the caller.
+        """
         try:
             return command()
         except ConfigDBSyncError as error:
@@ -151,10 +156,12 @@ def sync(
     within: Collection[str] | None = None,
     digest: str | None = None,
 ) -> ExitCode:
-    """Run a sync with a watchdog timer, and print the report or, for a stage, the task log.
+    """Run a sync with a time limit, and print its report.
 
-    The sync uses the session's run ID, which also appears in the log lines. A command must therefore call this function
-    only once.
+    If the sync runs as a deployment stage, the log for the Fuel task is printed instead of the report.
+
+    Call this function only once per command. The sync uses the session's run ID, so a second sync would have the same
+    ID.
     """
     if task is not None:
         task.policy = frozenset(map(FailureKind, env.session.settings.failure_policy))

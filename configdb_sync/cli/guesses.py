@@ -1,6 +1,7 @@
 """Suggest a corrected command after a usage error (U26).
 
-Suggestions are only printed, never run. The tables list mistakes that cannot be derived from the command definitions.
+Suggestions are only printed, never run. The tables in this module cover the mistakes whose corrections cannot be
+derived from the command definitions.
 """
 
 from __future__ import annotations

@@ -43,7 +43,10 @@ class GroupedOption(click.Option):
         self.heading = heading
 
     def get_help_extra(self, ctx: click.Context) -> Any:
-        """Return the notes that click appends to the help text, such as the default, but omit the numeric range."""
+        """Return the notes that click appends to the help text, such as the default value.
+
+        The note about the allowed numeric range is omitted.
+        """
         extra: Any = super().get_help_extra(ctx)
         extra.pop("range", None)
         return extra
@@ -55,7 +58,10 @@ def is_shared_option(parameter: click.Parameter) -> TypeGuard[GroupedOption]:
 
 
 def collect_shared_options(root: click.Group) -> dict[str, dict[str, click.Option]]:
-    """Return the shared options of all commands by heading and flag. This imports every command."""
+    """Return the options that commands share, keyed by help heading and then by flag.
+
+    Calling this function imports every command.
+    """
     options: dict[str, dict[str, click.Option]] = {}
     context, commands = click.Context(root), list[click.Command]([root])
     while commands:
@@ -140,7 +146,7 @@ _REPEATED_OPTIONS = ("--from", "--manifests")
 
 
 def set_hint_environment(environment_id: int | None) -> None:
-    """Set the environment ID that is added as ``--env`` to the commands suggested in later messages."""
+    """Set the ID to use for ``--env`` whenever a later message suggests a command."""
     click.get_current_context().meta[_ENVIRONMENT_META_KEY] = environment_id
 
 
@@ -316,7 +322,8 @@ def _must_be_unique(parameter: click.Parameter) -> bool:
 class EditGroup(CommandGroup):
     """A group of commands that change values (R7).
 
-    These commands reject repeated single-value options, because ignoring an option would silently drop a change.
+    If an option takes a single value, these commands reject a second use of the option. Otherwise, one of the requested
+    changes would be silently ignored.
     """
 
     command_class = _EditCommand
@@ -335,7 +342,7 @@ class LazyGroup(CommandGroup):
         return list(self._commands_by_name)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments, or print the shared options and exit for ``--help settings``."""
+        """Parse the arguments. If they are ``--help settings``, print the shared options and exit."""
         if args[1:] == [_SETTINGS_TOPIC] and args[0] in ctx.help_option_names and not ctx.resilient_parsing:
             formatter = ctx.make_formatter()
             formatter.write_text(

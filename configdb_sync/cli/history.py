@@ -125,8 +125,8 @@ def list_entries(
 def show_entry(env_history: History, document: DocumentHistory | None, *, entry_id: str, output: TableOutput) -> None:
     """Show the report of a sync run, or the details of a change.
 
-    ID is a change number, a run ID or its first characters, or `last`. With --data-source, ID is a version number of
-    that document. Secrets are masked.
+    ID is a change number, a run ID or `last`. You can shorten a run ID to its first characters. With --data-source, ID
+    is a version number of that document. Secrets are masked.
     """
     if document is None:
         show_details(env_history.show(entry_id), output)

@@ -1,4 +1,4 @@
-"""Print sync runs, changes and document versions for the ``history`` command (U14, U17)."""
+"""The output of the ``history`` command: sync runs, changes and document versions (U14, U17)."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class RunRow(msgspec.Struct, tag_field="type", tag="run"):
 
 
 class ChangeRow(msgspec.Struct, tag_field="type", tag="change"):
-    """A change to override rules or raw documents."""
+    """A history entry for a change that was made to rules or to raw ConfigDB documents."""
 
     id: str
     time: datetime
@@ -102,16 +102,20 @@ class BlockChangeRow(msgspec.Struct):
 
 
 class RunDetailsOutput(RunRow):
-    """A sync run with its per-node results. ``report`` is null unless a report is stored in the current format."""
+    """A sync run with its per-node results.
+
+    ``report`` is null if no report was stored, or if the stored report is not in the current format.
+    """
 
     node_results: list[RunNode]
     report: ReportOutput | None
 
 
 class ChangeDetailsOutput(ChangeRow):
-    """A change with the rules and raw blocks that it affected. Secrets are masked.
+    """The details of a change, including the affected rules and top-level keys of raw documents. Secrets are masked.
 
-    ``taken_over`` lists the rules that kept their value but changed their owner, such as an overrides file.
+    ``taken_over`` lists the rules that have the same value as before but a new owner. For example, an overrides file
+    becomes the owner of an existing rule by declaring it.
     """
 
     removed: tuple[Rule, ...]

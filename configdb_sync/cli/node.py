@@ -79,7 +79,7 @@ class NodeList(msgspec.Struct):
 
 
 class NodeDetailsOutput(msgspec.Struct):
-    """A node, the data sources that it reads (the highest priority first), and its overrides."""
+    """A node with its data sources and overrides. The data source with the highest priority is listed first."""
 
     environment: int
     node: InventoryNodeRow
@@ -88,7 +88,10 @@ class NodeDetailsOutput(msgspec.Struct):
 
 
 class RemovedDocumentRow(msgspec.Struct):
-    """A summary of a removed node's document: the number of values, the raw overrides, and their last author."""
+    """A summary of a document that belongs to a removed node.
+
+    The summary contains the number of values, the keys with raw overrides, and the last author of those overrides.
+    """
 
     data_source: str
     values: int
@@ -101,7 +104,7 @@ class RemovedDocumentRow(msgspec.Struct):
 
 
 class RemovedNodeRow(msgspec.Struct):
-    """A node that no longer exists, with its documents and the keys that its rules override."""
+    """A node that no longer exists, with its remaining documents and the keys for which it still has rules."""
 
     node: str
     fqdn: str | None
@@ -202,8 +205,8 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
     sync has already uploaded them. The command keeps new files, values that Fuel wrote during a deployment, and secrets
     that Fuel may have changed.
 
-    Check the plan for changes that other Fuel plugins made. Such a change is also undone if it was made after the last
-    configdb-sync stage of a deployment, or if it is still waiting for approval.
+    The command can also undo changes made by other Fuel plugins, so check the plan. A plugin's change is undone if it
+    is still waiting for approval, or if it was made after the last configdb-sync stage of a deployment.
     """
     writer = execution.ResultWriter()
     with create_progress() as listener:
@@ -228,8 +231,8 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
 
     The rules keep their reason, author and expiry time. The command works even if the OLD node no longer exists.
 
-    Raw overrides are not moved, because they contain whole blocks, including values that belong to the old node.
-    Instead, set rules for the keys that the new node needs.
+    Raw overrides are not moved, because each one replaces a whole top-level key, which can include values that are
+    specific to the old node. Instead, set rules for the keys that the new node needs.
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
     warnings = [Note(f"Warning: {warning}") for warning in replacement.warnings]

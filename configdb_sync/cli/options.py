@@ -154,8 +154,8 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
 
     Args:
         *setting_names: The settings to add options for.
-        needs_state: Fail if the configured state directory or database does not exist. Otherwise, a mistyped path would
-            create an empty database, and the command would just report that it found nothing (R8).
+        needs_state: Whether to fail if the configured state directory or database does not exist. Without this check, a
+            mistyped path would create an empty database, and the command would just report that it found nothing (R8).
     """
     if not {"database", "configdb_database"}.isdisjoint(setting_names):
         setting_names = (*dict.fromkeys((*setting_names, "key_file")),)
@@ -251,7 +251,10 @@ class FiniteRange(click.FloatRange):
 
 
 class DurationRange(FiniteRange):
-    """A duration such as ``8h``, converted to a multiple of ``unit``. A plain number is already in that unit."""
+    """An option type that converts a duration to a number of ``unit`` intervals.
+
+    For example, if ``unit`` is one hour, both ``8h`` and ``8`` are converted to 8.
+    """
 
     name = f"number or duration, such as {DURATION_EXAMPLES}"
 
@@ -306,8 +309,10 @@ def file_option(*names: str, text: str, allow_dash: bool = False, **attributes: 
 def read_text(path: Path, description: str, hint: str, *, private: bool = False) -> str:
     """Read a text file, or standard input if ``path`` is ``-``.
 
-    A ``private`` file must have mode 0600 and belong to this user or root. ``description`` and ``hint`` are used in the
-    ``SettingsError`` that is raised if it cannot be read.
+    A ``private`` file must have mode 0600 and belong to this user or root.
+
+    Raises ``SettingsError`` if the file cannot be read. The error refers to the file by ``description`` and includes
+    ``hint``.
     """
     return read_text_file(
         path, description, hint, private=private, stream=sys.stdin.buffer if str(path) == "-" else None
@@ -376,7 +381,10 @@ def selection_options(function: F) -> F:
 def split_names(
     _context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
 ) -> tuple[str, ...] | None:
-    """Return the names in a repeated, comma-separated option, or None if the option was not given."""
+    """Split an option's values into names, or return None if the option was not given.
+
+    For example, ``--node 1,2 --node 3`` produces ``("1", "2", "3")``.
+    """
     names = tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
     if option_values and not names:
         # An empty shell variable must never select all nodes.

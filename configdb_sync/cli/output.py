@@ -91,7 +91,7 @@ def show_json(output: Any, output_format: str = "json") -> None:
 
 
 def show_json_with_hints(output: Any, environment_id: int | None, output_format: str = "json") -> None:
-    """Like ``show_json``, but add ``--env`` to any commands that the messages in the output suggest."""
+    """Print the output like ``show_json``. If a message in it suggests a command, add ``--env`` to that command."""
     show_json(add_environment_to_fields(msgspec.to_builtins(output), environment_id), output_format)
 
 
@@ -172,7 +172,7 @@ def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -
 
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
-    """Like ``show_lines``, but escape line breaks too, and honor ``--quiet``."""
+    """Like ``show_lines``, but also escape line breaks within a line. Honors ``--quiet``."""
     visible_lines = (line for line in lines if not (isinstance(line, Note) and is_quiet()))
     show_lines(map(sanitize_line, visible_lines), err=err)
 
@@ -214,7 +214,10 @@ PROGRESS_INTERVAL_SECONDS = 10.0
 
 
 class LineProgress:
-    """Reports progress as plain lines, for logs. Prints nothing if the run ends within the first interval."""
+    """Reports progress as plain lines, for logs.
+
+    Nothing is printed for a run that is shorter than ``PROGRESS_INTERVAL_SECONDS``.
+    """
 
     def __init__(self) -> None:
         self._quiet = is_quiet()
@@ -238,7 +241,7 @@ class LineProgress:
 
 
 def set_log_run_id(run_id: str) -> None:
-    """Include the ID of the run or service in every log line and, with ``--debug``, the time."""
+    """Add the ID of the run or service to every log line. With ``--debug``, also add the time."""
     time_format = "%(asctime)s " if logging.getLogger(__name__).isEnabledFor(logging.DEBUG) else ""
     for handler in logging.getLogger().handlers:
         if type(handler) is logging.StreamHandler:
@@ -251,7 +254,10 @@ def create_progress() -> AbstractContextManager[ProgressListener]:
 
 
 def can_show_bar() -> bool:
-    """Return whether to show a progress bar, which requires a capable terminal and no ``--quiet`` flag."""
+    """Return whether to show a progress bar.
+
+    The bar is hidden with ``--quiet``, if standard error is not a terminal, or if ``TERM`` is unset or ``dumb``.
+    """
     return not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb"
 
 
@@ -301,7 +307,7 @@ class BarProgress:
 
 
 class GuardedStream(io.RawIOBase):
-    """A stream on a file descriptor that discards all output after a failed write.
+    """An output stream for a file descriptor. After a write fails, all further output is discarded.
 
     A broken pipe is ignored. With ``raise_errors``, any other failure raises ``SettingsError``.
     """

@@ -51,7 +51,10 @@ from configdb_sync.errors import SettingsError
 
 
 class ApplyOutput(msgspec.Struct):
-    """The rules that an overrides file changed, and the state of all rules that it declares. Secrets are masked."""
+    """The result of applying an overrides file.
+
+    Lists the rules that changed, and the state of every rule in the file. Secrets are masked.
+    """
 
     name: str
     environment: int
@@ -166,8 +169,8 @@ def apply_overrides(
     All entries are applied atomically. Use - as FILE to read standard input. If FILE specifies an environment, that
     environment is the default for --env.
 
-    FILE manages every rule that it declares, even if another file or a command set the rule first. Rules that FILE does
-    not manage are listed but not changed. They affect --exit-code only if FILE is marked as complete.
+    FILE takes over every rule that it declares, even if another file or a command set the rule first. Rules that FILE
+    does not manage are listed but not changed. They affect --exit-code only if FILE has `complete: true`.
 
     FILE can also be in Fuel's openstack-config format. Each option then becomes a rule, and you must select the nodes
     with --all, --role or --node.

@@ -54,7 +54,10 @@ def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
 
 
 def show_changed_rules(result: ChangeResult) -> None:
-    """Print a change before a sync. Values and warnings are omitted, because the sync report includes them."""
+    """Print a change that is about to be synced.
+
+    Values and warnings are omitted, because the sync report includes them.
+    """
     if isinstance(result, RawResult):
         show_raw_documents(result, "changed", dry_run=False)
     show_escaped_lines([*_format_changed_rules(result, syncing=True), ""])
@@ -109,7 +112,7 @@ def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
 
 
 def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False) -> ExitCode:
-    """Finish the output for a change with its errors or the user's next step, and return the exit code."""
+    """Print either the errors of a change or the user's next step. Return the exit code."""
     if result.errors:
         for problem in format_problems(result.errors):
             show_error(sanitize_line(replace_parameter_names(problem)))

@@ -201,7 +201,8 @@ def find_keys(
 
     A mapping such as `rabbit` is shown as a single row. To list the keys inside it, search for `rabbit.*`.
 
-    Unless you add --show-secrets, secrets are masked, and a search by value finds a secret only on an exact match.
+    By default, secrets are masked, and a search by value finds a secret only if you give its exact value. Add
+    --show-secrets to lift both restrictions.
     """
     if value_file is not None:
         if value is not None:

@@ -146,9 +146,9 @@ def sync(
 def approve(session: Session, *, digest: str) -> None:
     """Approve unsafe changes by their digest.
 
-    When `plan` or `sync` withholds unsafe changes, it prints a digest that identifies them. After you approve the
-    digest, the next sync or deployment that finds exactly the same changes applies them. An approval can be used only
-    once.
+    When `plan` or `sync` withholds unsafe changes, it prints a digest that identifies them. Pass that digest to this
+    command. The next sync or deployment then applies the changes, provided that they are still exactly the same. An
+    approval can be used only once.
     """
     change_count = Workspace.from_session(session).approve(digest)
     if change_count is None:

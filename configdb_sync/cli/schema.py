@@ -1,4 +1,4 @@
-"""Generate the JSON schema of the commands' output from the types that they declare.
+"""Generate a JSON schema from the output types that the commands declare.
 
 ``python -m configdb_sync.cli.schema`` prints it.
 """

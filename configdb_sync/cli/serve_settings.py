@@ -52,7 +52,7 @@ def with_service_options(service: str, *, only_with: str | None = None, exclude:
 
 
 def build_service_definition(service: str, command: click.Command, check_startup: StartupCheck) -> ServiceDefinition:
-    """Describe the settings and options of a service, given the command that runs it."""
+    """Return the definition of a service's settings and options. ``command`` is the command that runs the service."""
     setting_names = [name for name in PARSERS if any(parameter.name == name for parameter in command.params)]
     return ServiceDefinition(setting_names, functools.partial(parse_service_options, command, service), check_startup)
 

@@ -90,7 +90,10 @@ class TableOutput:
 
     @property
     def is_text(self) -> bool:
-        """Whether the user chose a text format and no columns, so the command may print its own text."""
+        """Whether the command may print free-form text instead of a table.
+
+        This is true if the user chose a text format and did not select any columns.
+        """
         return self.format not in {"table", "csv", *DATA_FORMATS} and not self.columns
 
     def show(self, output: Any, *, rows: Iterable[Any] | None = None, empty_message: str | None = None) -> None:
@@ -283,8 +286,8 @@ def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], available_widt
 def format_csv(headings: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
     """Return CSV with quoted strings and bare numbers. Lists and mappings are compact JSON.
 
-    A string that a spreadsheet would evaluate as a formula, or that starts with an apostrophe, is prefixed with an
-    apostrophe.
+    If a spreadsheet would evaluate a string as a formula, the string is escaped with a leading apostrophe. Strings that
+    already start with an apostrophe are escaped in the same way.
     """
     buffer = io.StringIO()
     writer = csv.writer(buffer, quoting=csv.QUOTE_NONNUMERIC, lineterminator="\n")

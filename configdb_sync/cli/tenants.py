@@ -335,7 +335,7 @@ def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
     The tenants' data sources are also deleted from ConfigDB. This cannot be undone.
 
     The retention period is measured with this machine's clock. If the clock is a day or more ahead of the newest audit
-    entry, you must confirm that the time is correct with --clock-is-right.
+    entry, you must add --clock-is-right to confirm that the time is correct.
     """
     purge_result = tenants.purge(clock_is_right=clock_is_right)
     for tenant_id in purge_result.tenant_ids:
@@ -378,7 +378,8 @@ def show_token(tenants: Tenants, *, tenant: str, replace: bool) -> None:
 def check_proxy(*, url: str) -> None:
     """Test a proxy in front of the tenant service.
 
-    The proxy at URL must pass request targets through unchanged, even long ones, and must not compress responses.
+    The proxy at URL must forward the path and query string of each request unchanged, even if they are long. It must
+    not compress responses.
     """
     check_service_url(url)
     show_message(f"{url} passes requests and responses through unchanged.")

@@ -53,7 +53,10 @@ class FindingRow(StoredFinding, frozen=True, kw_only=True):
 
 
 class AppliedSync(msgspec.Struct):
-    """The sync that --apply ran. ``default_source`` is where it read the nodes, or null if --from was given."""
+    """A sync that was started by ``watch --apply``.
+
+    ``default_source`` is the source from which the nodes' settings were read. It is null if --from was given.
+    """
 
     run: str
     outcome: str
@@ -63,7 +66,11 @@ class AppliedSync(msgspec.Struct):
 
 
 class WatchedEnvironment(msgspec.Struct):
-    """The latest check of an environment. The counts come from the latest check that could compute a plan."""
+    """The latest check of an environment.
+
+    The numbers of nodes and overrides come from the last check that computed a sync plan, which may be an earlier
+    check.
+    """
 
     environment: int
     started: datetime

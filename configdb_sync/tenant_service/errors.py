@@ -60,9 +60,9 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
 
 
 def translate_error(error: errors.ConfigDBSyncError) -> HTTPError:
-    """Return the HTTP error for the most specific class of ``error``.
+    """Convert a domain error to an ``HTTPError``, choosing the status by the error's class.
 
-    Hints are dropped, because they address users of the command line.
+    The error's hint is omitted, because hints are written for command-line users.
     """
     if isinstance(error, HTTPError):
         return error

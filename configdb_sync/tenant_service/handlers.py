@@ -57,7 +57,11 @@ def build_request_change_info(request: Request[Any]) -> ChangeInfo:
 
 
 def refresh_status(request: Request[Any], fields: str | None) -> bool:
-    """Poll the status drivers, unless ``fields`` omits the status (S6). Return False if the status may be stale."""
+    """Update the requested resource's status by polling the status drivers (S6).
+
+    Polling is skipped if the client's ``fields`` parameter excludes the status. Returns False if the status may be
+    stale.
+    """
     if fields is not None and _STATUS_FIELDS.isdisjoint(fields.split(",")):
         return True
     return request.context.refresh_status(request.resource)

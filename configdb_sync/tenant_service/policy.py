@@ -63,7 +63,7 @@ class TenantTokenAccess:
         return derive_token(self.key, tenant)
 
     def authenticate(self, environ: Environ, resource: ResourcePath | None = None) -> Caller:
-        """Return a user of the tenant in the URL. Raises ``HTTPError`` 401."""
+        """Return the caller if the token belongs to the tenant in the URL. Otherwise, raise ``HTTPError`` 401."""
         if resource is None:
             challenge = ("WWW-Authenticate", 'Bearer realm="tenants"')
             raise http_error(401, "a tenant's token is only valid for that tenant's URLs", challenge)

@@ -185,9 +185,9 @@ class MoveResource(Body, kw_only=True):
 
 
 class MoveCounts(Body, kw_only=True):
-    """A summary that replaces the resource list in the preview of a large move.
+    """The totals that a move preview shows when there are too many resources to list.
 
-    The tag field changes whenever the omitted list changes.
+    The tag field changes whenever the full resource list would change.
     """
 
     tag: str

@@ -74,7 +74,11 @@ class Route:
         return self.rules is None or self.rules.public is not None
 
     def select_rule(self, parameter_names: Collection[str] = (), *, public: bool) -> str | None:
-        """Return the policy rule for a request with these query parameters, or None if the route is open."""
+        """Return the name of the policy rule to enforce, or None if the route does not require authorization.
+
+        A different rule may apply if ``parameter_names`` includes ``level``, because the response then contains
+        configuration values.
+        """
         shows_values = self.value_rules is not None and "level" in parameter_names
         rules = self.value_rules if shows_values else self.rules
         if rules is None:
@@ -102,7 +106,10 @@ class Match:
         return None if self.tenant is None else ResourcePath(self.tenant, self.environment, self.data_source)
 
     def build_url(self, query: str | None = None) -> str:
-        """Return the URL in its canonical encoding, followed by an encoded query."""
+        """Return the matched URL with canonical percent-encoding.
+
+        ``query`` is appended, and must already be encoded.
+        """
         path = self.template.format(
             tenantId=self.tenant,
             environment=self.environment,

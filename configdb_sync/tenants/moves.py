@@ -39,7 +39,7 @@ class MoveItem:
     """An environment or a data source that a move affects.
 
     Attributes:
-        home: For an environment, whether the current owner receives its new data sources. None for a data source.
+        home: For an environment, whether new data sources are assigned to the current owner. None for a data source.
         revision: For a data source, the revision of its data, if known. None for an environment.
     """
 
@@ -51,7 +51,7 @@ class MoveItem:
 
 @dataclass(frozen=True)
 class MoveSummary:
-    """A summary that replaces the list of affected items in a large move.
+    """The totals that a move preview shows when there are too many items to list.
 
     ``tag`` is a digest that changes whenever any of the items changes.
     """
@@ -119,7 +119,8 @@ def move(
 
     ``check_preconditions`` is called while both tenants are locked, and can raise an exception to cancel the move.
 
-    Raises ``ResourceBusyError`` if any of the data has the BUILD status. See ``preview_move`` for the other errors.
+    Raises ``ResourceBusyError`` if any of the data sources is being synced (has the BUILD status).
+    See ``preview_move`` for the other errors.
     """
     connection = transaction.connection
     transaction.lock_tenants([path.tenant, destination_id])

@@ -211,7 +211,7 @@ class LazyClient:
 
 
 class PurgeDelay:
-    """Delays a purge until several checks over a period of time have found the tenant expired. Not thread-safe.
+    """Delays purging a tenant until repeated checks confirm that its retention period is over. Not thread-safe.
 
     The delay is needed because a purge cannot be undone, and the system clock may be wrong shortly after boot.
     """

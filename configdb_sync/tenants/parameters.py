@@ -68,7 +68,11 @@ class NumberedPageQuery(Query, frozen=True, kw_only=True):
 
 
 class ShowQuery(Query, frozen=True, kw_only=True):
-    """Query parameters that select the fields in a response and limit the length of its embedded list."""
+    """Query parameters for showing a single resource.
+
+    ``fields`` selects the response fields. ``limit`` is the maximum length of a nested list, such as a tenant's
+    environments.
+    """
 
     fields: Fields | None = None
     limit: Limit | None = None

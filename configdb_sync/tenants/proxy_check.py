@@ -25,7 +25,7 @@ _COMPRESSION_PROBLEM = "a proxy compresses responses, which changes their ETags 
 
 @dataclass(frozen=True)
 class Probe:
-    """A test request, with its expected HTTP status codes and the diagnosis to report for any other response."""
+    """A test request, its expected HTTP status codes, and the message to report if the status is unexpected."""
 
     target: str
     statuses: frozenset[int]

@@ -69,7 +69,10 @@ class AuditEntry:
 
 
 def build_page(items: Sequence[T], limit: int, get_marker: Callable[[T], str]) -> Page[T]:
-    """Return a page of the first ``limit`` items. Pass at least one extra item if there is a next page."""
+    """Return a page with the first ``limit`` items.
+
+    The caller should fetch more than ``limit`` items, because an extra item indicates that there is a next page.
+    """
     return Page(items[:limit], get_marker(items[limit - 1]) if len(items) > limit else None)
 
 
@@ -103,7 +106,10 @@ def list_tenants(connection: Connection, marker: str | None, limit: int, *, reco
 def list_holdings(
     connection: Connection, tenant_number: int, marker: int | None, limit: int
 ) -> Page[EnvironmentHolding]:
-    """List the environments in which a tenant owns data sources or is the home tenant, ordered by ID."""
+    """List a tenant's environments, ordered by ID.
+
+    An environment is included if the tenant owns data sources in it, or is the default owner of its new data sources.
+    """
     is_after_marker = HOLDINGS.c.environment > (-1 if marker is None else marker)
     statement = (
         sa.select(HOLDINGS)

@@ -69,7 +69,10 @@ def read_desired_owners(connection: Connection, environment_id: int) -> DesiredO
 
 
 def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]:
-    """Move each definition into its owner's component, and record the home tenant. Return the actions taken.
+    """Update the data source owners in ConfigDB to match ``owners``, and return the actions taken.
+
+    Each data source's resource definition is moved into its owner's ConfigDB component. The home tenant, which owns new
+    data sources, is recorded too.
 
     Raises ``ConfigDBError``. The steps that were completed before the error remain valid.
     """

@@ -57,7 +57,10 @@ def build_change_info(clock: Clock, actor: str, origin: str) -> ChangeInfo:
 
 @dataclass(frozen=True)
 class StatusRow:
-    """The columns that tenants, holdings and resources share. See ``infrastructure.store.tenant_schema``."""
+    """The columns shared by the tenant, environment and data source rows in the tenant registry.
+
+    See ``infrastructure.store.tenant_schema``.
+    """
 
     number: int
     status: Status | None
@@ -105,7 +108,10 @@ class EnvironmentHolding(StatusRow):
 
     @property
     def is_live(self) -> bool:
-        """Whether the API lists this holding, which requires that it has data sources or that ``home`` is true."""
+        """Whether the API lists this environment under the tenant.
+
+        It is listed if the tenant owns data sources in it, or is the default owner of its new data sources.
+        """
         return self.home or self.counts.size > 0
 
 
@@ -218,7 +224,10 @@ def require_undeleted_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
 
 
 def find_holding(connection: Connection, tenant_number: int, environment_id: int) -> EnvironmentHolding | None:
-    """Return a tenant's holding in an environment, or None if it does not exist. The holding may be empty."""
+    """Return the row that links a tenant to an environment, or None if there is no such row.
+
+    The row can exist even if the tenant does not own any data sources in the environment.
+    """
     row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment_id}).first()
     return None if row is None else parse_holding(row)
 
@@ -229,7 +238,10 @@ _SELECT_HOLDING = sa.select(HOLDINGS).where(
 
 
 def find_live_holdings(connection: Connection, tenant_number: int) -> list[EnvironmentHolding]:
-    """Return the environments in which a tenant owns data sources or is the home tenant, ordered by ID."""
+    """Return a tenant's environments, ordered by ID.
+
+    An environment is included if the tenant owns data sources in it, or is the default owner of its new data sources.
+    """
     statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant_number, IS_LIVE).order_by(HOLDINGS.c.environment)
     return [parse_holding(row) for row in connection.execute(statement)]
 
@@ -298,7 +310,7 @@ class RegistryTransaction:
         return [parse_tenant(row) for row in self.connection.execute(statement)]
 
     def ensure_holding(self, tenant: Tenant, environment_id: int) -> EnvironmentHolding:
-        """Return a tenant's holding in an environment, creating an empty holding if necessary."""
+        """Return the row that links a tenant to an environment, creating the row if necessary."""
         holding = find_holding(self.connection, tenant.number, environment_id)
         if holding is not None:
             return holding
@@ -308,10 +320,13 @@ class RegistryTransaction:
         return parse_holding(self.connection.execute(statement.returning(HOLDINGS)).one())
 
     def add_counts(self, owner: Tenant | EnvironmentHolding, delta: StatusCounts, **columns: object) -> None:
-        """Add ``delta`` to the status counters of a tenant or holding, and set any additional ``columns``.
+        """Add ``delta`` to a row's number of data sources in each status, and set any additional ``columns``.
 
-        The tenant must be locked. ``owner`` must be up to date, because the new counters are computed from it. Update
-        the holdings before their tenant, because the tenant's status is derived from them.
+        ``owner`` is the row for a tenant or for one of its environments. It must be up to date, because the new numbers
+        are computed from it.
+
+        The tenant must be locked. Update the environment rows before the tenant row, because the tenant's status is
+        derived from them.
         """
         table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
         counts = owner.counts + delta

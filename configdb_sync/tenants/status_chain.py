@@ -47,9 +47,10 @@ _PRUNE_SECONDS = 3600.0
 
 
 class DriverChain:
-    """Polls status drivers in order, at most once per path in ``max_age`` seconds. Thread-safe.
+    """Polls the status drivers in order. Thread-safe.
 
-    ``on_failure`` is called with the name of each driver that fails.
+    Each resource is polled at most once every ``max_age`` seconds. ``on_failure`` is called with the name of each
+    driver that fails.
     """
 
     def __init__(
@@ -71,9 +72,10 @@ class DriverChain:
         self._suspended_until: dict[str, float] = {}
 
     def refresh(self, path: ResourcePath) -> bool:
-        """Update the stored status of a path. Return False if a remote driver failed and the status may be stale.
+        """Update the stored status of the resource at ``path``.
 
-        Never raises: failures are logged and counted, and the stored status is kept (S7).
+        Returns False if the status may be stale because a driver that uses the network failed. This method never raises
+        an exception. Failures are logged and counted, and the stored status is kept (S7).
         """
         now = self._clock.monotonic()
         with self._lock:
@@ -205,7 +207,13 @@ class DriverChain:
 
 @dataclass(frozen=True)
 class PollClaim:
-    """Whether this process may poll a path now. ``is_fresh`` and ``age_seconds`` describe the last poll."""
+    """The result of asking for permission to poll a resource's status.
+
+    Attributes:
+        is_acquired: Whether this process may poll now.
+        is_fresh: Whether all remote status drivers responded to the last poll.
+        age_seconds: The time since the last poll, or 0 if this process may poll now.
+    """
 
     is_acquired: bool
     is_fresh: bool
@@ -224,7 +232,10 @@ class PollThrottle:
     _pruned_at: float = field(default=0.0, repr=False)
 
     def acquire(self, path: ResourcePath, max_age: float) -> PollClaim:
-        """Claim the next poll of a path, unless the last poll was less than ``max_age`` seconds ago."""
+        """Request permission to poll a resource's status.
+
+        Permission is denied if any process polled the resource less than ``max_age`` seconds ago.
+        """
         now, path_digest = read_microseconds(self.clock), _hash_path(path)
         is_due = sa.or_(
             STATUS_POLLS.c.polled_at <= now - int(max_age * MICROSECONDS_PER_SECOND),

@@ -121,10 +121,10 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """Reports the status that sync runs have recorded, and detects runs that crashed (S8).
+    """Reports the status that was recorded by syncs, and detects syncs that crashed (S8).
 
-    This driver ignores the incoming status. As a result, a status set by a later driver in the chain is reset at the
-    next poll, unless that driver reports it again.
+    This driver always recomputes the status, ignoring the status that is passed in. If a later driver changes the
+    result, that change therefore lasts only until the next poll, unless the later driver repeats it.
     """
 
     def __init__(self, services: DriverServices) -> None:
@@ -146,9 +146,9 @@ class SyncDriver(StatusDriver):
         return self._with_derived_status(context)
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return the status that sync runs have recorded for a data source.
+        """Return a data source's status, as recorded by syncs.
 
-        The status is None if nothing is recorded and no run is processing the data source.
+        The status is None if nothing is recorded and the data source is not being synced.
         """
         environment, name = context.path.environment, context.path.data_source
         assert environment is not None

@@ -102,7 +102,7 @@ class TaskOwners:
         )
 
     def register_definitions(self, environment: int, home: str, definitions: Mapping[str, int]) -> None:
-        """Create the home tenant if necessary, and register the data sources that have no owner yet."""
+        """Assign the unowned data sources to the ``home`` tenant, creating that tenant if necessary."""
         definition_ids: dict[str, int | None] = {}
         for name, definition_id in definitions.items():
             try:
@@ -122,7 +122,7 @@ class TaskOwners:
         self.registry.write(build_change_info(self.clock, self.author, "run"), register)
 
     def mark_run_started(self, environment: int, run: str) -> None:
-        """Set all data sources of the environment to BUILD. A failure is only logged."""
+        """Set the status of the environment's data sources to BUILD (being synced). Errors are logged, not raised."""
         self._run_id = run
         self._store_statuses(environment)
 

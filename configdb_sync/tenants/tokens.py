@@ -6,17 +6,17 @@ from configdb_sync.tenants.rows import Tenant
 
 
 def derive_token(key: bytes, tenant: Tenant | None) -> str:
-    """Compute a tenant's token from the secret key and the tenant's row, so that it does not have to be stored.
+    """Compute a tenant's token from the secret key and the tenant's row. Tokens are never stored.
 
-    A new tenant that reuses an ID receives a different token, because the input includes the row number and the
-    creation time. A database never reuses a row number, and the creation time differs even if the database was rebuilt
-    or restored.
+    The token depends on the row number and the creation time, so a new tenant that reuses an ID receives a different
+    token. A database never reuses a row number, and the creation time differs even if the database was rebuilt or
+    restored.
 
-    After a token replacement, the replacement time is appended to the input with a slash. This is unambiguous, because
-    tenant IDs cannot contain slashes.
+    If the token has been replaced, a slash and the replacement time are appended to the hashed text. This is
+    unambiguous, because tenant IDs cannot contain slashes.
 
-    If ``tenant`` is None, the result is a token that was never issued. A request for an unknown tenant is therefore
-    rejected in the same way as a request with a wrong token.
+    If ``tenant`` is None, the result is a dummy token that is never issued. A request for an unknown tenant is
+    therefore rejected in the same way as a request with a wrong token.
     """
     identity = "/" if tenant is None else f"{tenant.number}/{tenant.created_at}/{tenant.id}"
     if tenant is not None and tenant.token_replaced_at is not None:

@@ -103,9 +103,10 @@ class _PrivateFileHandler(WatchedFileHandler):
 
 
 def open_usage_log(path: Path) -> None:
-    """Append this process's usage entries to a private file, which may be rotated.
+    """Start appending this process's usage entries to a private file. Log rotation is supported.
 
-    Raises ``SettingsError`` if the file cannot be written, or if another user could redirect its path.
+    Raises ``SettingsError`` if the file cannot be written, or if another user could make ``path`` point to a different
+    file.
     """
     try:
         if risk := find_path_risk(path.absolute()):

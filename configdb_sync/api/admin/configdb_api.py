@@ -31,7 +31,8 @@ class ApiSetup:
         url: The API's URL, or None if the API was not enabled.
         certificate: The TLS certificate that clients need to verify the server.
         firewall_command: The command that the operator must run to open the port.
-        unserved_ids: The IDs of the environments that use a different ConfigDB server.
+        unserved_ids: The IDs of the environments that are not available through this API, because they use a different
+            ConfigDB server.
     """
 
     update: ServiceUpdate

@@ -1,4 +1,4 @@
-"""Connect to each configured system and run the checks from ``operations.doctor`` on it (U3, U8, R8, U39, U42)."""
+"""Run the ``operations.doctor`` checks on each configured system, such as Nailgun (U3, U8, R8, U39, U42)."""
 
 from __future__ import annotations
 

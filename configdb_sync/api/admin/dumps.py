@@ -1,6 +1,6 @@
 """Export an environment to a dump directory, and load a dump into ConfigDB.
 
-The target ConfigDB may already contain override rules (U32).
+A dump can also be loaded into a ConfigDB that already contains override rules (U32).
 """
 
 from __future__ import annotations

@@ -25,8 +25,8 @@ class BackendRemoval(msgspec.Struct, frozen=True):
     """The outcome of removing the Hiera backend from one node.
 
     Attributes:
-        result: ``installed`` means that a dry run found the backend. ``skipped`` means that the node belongs to a
-            different environment.
+        result: The outcome, such as ``removed`` or ``failed``. ``installed`` means that a dry run found the backend.
+            ``skipped`` means that the node belongs to a different environment.
         paths: The files that were removed or, in a dry run, would be removed.
         kept_config: The path of a manually written settings file, which is never removed.
         other_environment: The ID of the environment that a skipped node belongs to.
@@ -52,8 +52,8 @@ def remove_hiera_backend(
 ) -> Iterator[BackendRemoval]:
     """Remove the Hiera backend from the selected nodes (by default all), and yield each node's outcome.
 
-    ``source`` is ``"mcollective"`` or a directory of node trees. Raises ``SettingsError``, ``BusError`` or
-    ``NailgunError``.
+    ``source`` is ``"mcollective"``, or a directory that contains one subdirectory of files per node. Raises
+    ``SettingsError``, ``BusError`` or ``NailgunError``.
     """
     program = build_removal_program(PACKAGE_DIRECTORY.resolve().parent)
     provider, selection = sources.get_provider(source), parse_selection(node, role)

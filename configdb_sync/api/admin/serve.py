@@ -40,8 +40,8 @@ class ServiceOptions:
     """The options that the ConfigDB server and the tenant service share.
 
     Attributes:
-        operator_projects: The operators' Keystone projects, as a comma-separated list of IDs or names. Names refer to
-            the domain of the service's project (T16).
+        operator_projects: The operators' Keystone projects, as a comma-separated list of IDs or names. Project names
+            are looked up in the Keystone domain that contains the service's own project (T16).
         refused_rate: The number of invalid tokens per second that one client address may send. The limit applies to all
             worker processes together.
     """
@@ -64,9 +64,9 @@ class ServiceOptions:
         return TransportOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
 
     def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
-        """Create a limit on an endpoint's concurrent requests to Keystone.
+        """Create a ``Bulkhead``, which limits how many of an endpoint's threads may call Keystone concurrently.
 
-        The limit keeps one thread free for other work (R4).
+        If the endpoint has several threads, one thread remains free for other work even when Keystone hangs (R4).
         """
         return Bulkhead("Keystone", session.clock, max(1, self.threads - 1))
 
@@ -81,7 +81,7 @@ class ServiceOptions:
         return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}", bulkhead=bulkhead)
 
     def wrap_operator_access(self, access: Access, session: Session) -> Access:
-        """Wrap operator authentication so that it also accepts the metrics token and rate-limits invalid tokens."""
+        """Extend the operators' authentication handler to accept the metrics token and rate-limit invalid tokens."""
         if self.metrics_token_file is not None:
             access = MetricsAccess(access, read_token(self.metrics_token_file))
         return access if self.auth == "none" else self.limit_invalid_tokens(access, session)

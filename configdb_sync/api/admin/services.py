@@ -33,7 +33,11 @@ It raises the same errors as the service would, and returns the service's listen
 
 @dataclass(frozen=True)
 class ServiceDefinition:
-    """The settings that a service reads, and the functions that validate its section of the settings file."""
+    """A description of how one systemd service is configured.
+
+    It lists the settings that the service reads. It also provides the functions that validate the service's section of
+    the settings file.
+    """
 
     setting_names: Collection[str]
     parse_options: Callable[[Mapping[str, Any]], Mapping[str, Any]]

@@ -21,8 +21,8 @@ from configdb_sync.operations.findings.store import FindingStore
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
     """Query Nailgun to find out whether an environment was deleted, and store the result.
 
-    If Nailgun gives no definite response, the previously stored result is returned (R8). Raises ``StateError`` if the
-    state database cannot be used.
+    If Nailgun does not confirm whether the environment exists, the previously stored result is returned (R8). Raises
+    ``StateError`` if the state database cannot be used.
     """
     with closing(session.open_database()) as database:
         store = FindingStore(database, session.clock)
@@ -54,9 +54,10 @@ def check_removed_nodes(session: Session, environment_id: int) -> None:
 
 @contextmanager
 def update_status_after_removals(session: Session, database: Database, environment_id: int) -> Iterator[None]:
-    """Recompute the status of the data sources if the ``with`` block changes the set of removed nodes.
+    """Return a context manager that updates the tenant registry after nodes are recorded as removed.
 
-    Otherwise, the tenant registry would keep reporting a removed node's failure until the next sync finishes.
+    If the list of removed nodes changes inside the ``with`` block, the status of each data source is recomputed.
+    Without this update, the registry would keep reporting a removed node's failure until the next sync finishes.
     """
     store = RemovedNodeStore(database, environment_id)
     removed_ids = store.load()

@@ -24,8 +24,8 @@ def select_node_ids(
     """Return the IDs of the selected nodes, or an empty tuple if all nodes are selected.
 
     IDs in the selection are returned without validation. Names and roles are resolved through Nailgun if it is
-    configured. Otherwise, they are read from the nodes' files, because they may have changed since the last sync. To
-    avoid reading every node, set ``prefer_stored`` to use the names and roles from the last sync.
+    configured. Without Nailgun, the current names and roles are read from every node's files. Set ``prefer_stored`` to
+    use the names and roles that the last sync stored instead, which is faster but may be out of date.
 
     Raises ``UnknownNodeError``, ``AmbiguousNodeError``, or any error from ``open_source``.
     """

@@ -43,10 +43,11 @@ def check_option_edits(
 
 
 def check_reset_options(session: Session, tracker: DeploymentTracker, source: str | Path) -> None:
-    """Find service options that a Fuel deployment may have reset in a running daemon.
+    """Find overridden service options whose daemon Fuel may have restarted with a different value.
 
     Each such option is marked as not deployed, and a finding is opened for it. The check must run right after Fuel's
-    last task instead of in the watcher, because the next change to the configuration file destroys the evidence.
+    last task. It cannot wait for the watcher, because the problem is no longer detectable once the configuration file
+    changes again.
 
     The check is skipped if no option is deployed. It is also skipped during a rollout batch, which performs the same
     check itself. Raises ``ConfigDBSyncError`` on failure.

@@ -1,6 +1,6 @@
 """Open an environment's overrides for reading or editing.
 
-These functions supply the ConfigDB client, the environment lock and the tenant ownership checks from a session.
+These functions use a session to connect to ConfigDB, lock the environment and check tenant ownership.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ def open_editor(
 
     Args:
         dry_run: Do not acquire the lock, and do not allow the editor to write.
-        with_readers: Make the editor check and report which Fuel tasks read each changed key. This also queries Nailgun
-            for removed nodes, so that they are not reported.
+        with_readers: Make the editor check and report which Fuel tasks read each changed key. Nailgun is also queried,
+            so that nodes that were removed from Fuel can be omitted from the result.
 
     Raises:
         BusyError: The lock could not be acquired in time.
@@ -114,7 +114,8 @@ def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> se
 def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
     """Lock an environment, and yield a function that checks whether a data source may be written.
 
-    The function raises an error if, for example, the lock was lost or the data source's tenant is marked for deletion.
+    The yielded function raises an error if, for example, the lock was lost or the data source's tenant is marked for
+    deletion.
     """
     # Imported lazily, so that read-only commands do not have to load the tenant code.
     from configdb_sync.tenants.task import TaskOwners

@@ -100,7 +100,7 @@ def parse_options(*, batch: int | str, noop: bool, together: Names | None, redep
 def parse_health_timeout(timeout: str | timedelta | None) -> float:
     """Parse the maximum time to wait for healthy services after a batch, and return it in seconds.
 
-    Raises ``SettingsError`` if the value is invalid or less than the default.
+    Raises ``SettingsError`` if the value is invalid or shorter than the default timeout of 150 seconds.
     """
     if timeout is None:
         return MAX_WAIT_SECONDS

@@ -38,7 +38,10 @@ def find_interrupted_batch(session: Session, database: Database, environment_id:
 
 
 def check_interrupted_batch(session: Session, database: Database, environment_id: int) -> None:
-    """Open findings if a rollout batch was interrupted, and resolve them otherwise. Raises ``StateError``."""
+    """Record findings for an interrupted rollout batch, or resolve them if no such batch remains.
+
+    Raises ``StateError`` if the state database cannot be used.
+    """
     open_batch = find_interrupted_batch(session, database, environment_id)
     record_interrupted_batch(FindingStore(database, session.clock), environment_id, open_batch)
 

@@ -75,8 +75,8 @@ def build_run_options(
 def limit_waits(settings: Settings, stage: Stage | None) -> Settings:
     """Return the settings for a stage, with shorter default MCollective timeouts for the ``post`` stage (F10).
 
-    The ``post`` stage should not wait long for an unresponsive node. While it runs, other environments' tasks on the
-    master must wait, and no task in its own deployment depends on the result.
+    The ``post`` stage should not wait long for an unresponsive node. Waiting would delay other environments' tasks on
+    the master. It would also gain little, because no task in the current deployment depends on the stage's result.
     """
     if stage is not Stage.POST or FailureKind.POST.value in settings.failure_policy:
         return settings
@@ -85,7 +85,10 @@ def limit_waits(settings: Settings, stage: Stage | None) -> Settings:
 
 
 def check_source(session: Session, source: str | Path, options: RunOptions) -> None:
-    """Raise ``ConfigDBSyncError`` if a source cannot write to the nodes' files, or cannot list its nodes."""
+    """Check that ``source`` can be used to list the nodes and to write their files.
+
+    Raises ``ConfigDBSyncError`` if either operation is not possible.
+    """
     _check_supports_writes(source)
     with open_source(session, source, options) as node_source:
         node_source.nodes.list_ids()
@@ -217,7 +220,10 @@ class SyncJob:
         return self._progress.build_report()
 
     def save_partial_report(self) -> None:
-        """Store the report of a run that timed out, if the run began and the database is available."""
+        """Store the partial report of a sync that timed out.
+
+        Nothing is stored if the sync had not started yet, or if the state database is unavailable.
+        """
         if self._run_session is not None:
             with suppress(ConfigDBSyncError):
                 self._run_session.save_partial_report(self._progress.build_report())
@@ -268,7 +274,8 @@ class SyncJob:
     def update_dashboard_link(self) -> None:
         """During a deployment, point the dashboard link in the Fuel UI at the status page.
 
-        If the deadline is too close, the update is postponed until the next run. Failures are only logged.
+        If the sync is about to reach its deadline, the update is postponed until the next run. Failures are only
+        logged.
         """
         stage, page_url = self._options.stage, get_page_url(self._session.settings)
         # The `pre` stage updates the link even if the status page is disabled, so that an obsolete link is removed.

@@ -40,16 +40,18 @@ A waiting request occupies one of the server's few threads, and the sync that ho
 class SessionHooks:
     """An implementation of the ConfigDB server's ``SyncHooks`` that is backed by a session.
 
-    The hooks access ConfigDB through ``application``, which is the same server without access control or hooks.
+    The hooks access ConfigDB through ``application``, which serves the same data as the ConfigDB server but bypasses
+    access control and these hooks.
     """
 
     session: Session
     application: WSGIApplication
 
     def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
-        """Resolve the node name in a level path, allowing the IDs of nodes that have not been synced yet.
+        """Resolve the node name in a level path.
 
-        This matches ``config override --new-node``. Raises ``RequestError`` if the name cannot be resolved.
+        As with ``config override --new-node``, a node ID is accepted even if the node has not been synced yet. Raises
+        ``RequestError`` if the name cannot be resolved.
         """
         with _translate_errors(), self._open_client() as client:
             inventory = self.session.load_inventory(client, environment_id)
@@ -65,8 +67,9 @@ class SessionHooks:
     def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[list[str]]:
         """Lock the environment while the ``with`` block writes a document, and then record the write.
 
-        As with ``config override``, the write is added to the history and the rules are reapplied. Without the lock,
-        the write could cause a concurrent stage to fail on the same node. Raises ``RequestError`` on failure.
+        As with ``config override``, the write is added to the history and the rules are reapplied. The lock is needed
+        because the write could otherwise cause a failure in a stage that is syncing the same node. Raises
+        ``RequestError`` on failure.
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
             editor = documents.editor

@@ -79,9 +79,10 @@ class Session:
         environment_id: The environment whose plugin settings are included in ``settings``, if any.
         load_settings: A function that loads the settings for another environment.
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
-        show_secrets: Disable masking. Use this only for queries, because their results are not stored.
-        nailgun_timeout: An event that all Nailgun clients of a stage share. It is set when any of them times out (F8).
-            Outside a stage, this attribute is None.
+        show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
+            stored.
+        nailgun_timeout: A ``threading.Event`` that is shared by all Nailgun clients during a stage. The event is set
+            when any client times out (F8). Outside a stage, this attribute is None.
     """
 
     settings: Settings
@@ -113,8 +114,8 @@ class Session:
     def require_state(self, *, uses_configdb: bool) -> None:
         """Raise ``StateError`` if a command needs data from a state directory that does not exist (R8).
 
-        This check catches a mistyped ``state`` setting, so it does not apply to the default directory. It is also
-        skipped if the data is stored elsewhere, such as in PostgreSQL.
+        The purpose of this check is to catch a mistyped ``state`` setting, so it is skipped for the default directory.
+        It is also skipped if the data is stored elsewhere, such as in PostgreSQL.
 
         Args:
             uses_configdb: True if the command needs ConfigDB, and False if it needs the state database.
@@ -142,7 +143,10 @@ class Session:
 
     @property
     def service_id(self) -> str:
-        """The ID of a service in logs. It is derived from the run ID, but cannot be mistaken for a request ID."""
+        """The ID that identifies a running service in logs, such as ``service-1a2b3c4d``.
+
+        It is derived from the run ID. The ``service-`` prefix distinguishes it from request IDs.
+        """
         return f"service-{self.run_id.removeprefix('req-')[:8]}"
 
     @property

@@ -72,7 +72,10 @@ class NodeSource:
 
 
 class Provider(ABC):
-    """A means of reaching the nodes. Callers check the capability flags instead of the provider's class."""
+    """The interface for accessing nodes through one kind of source, such as MCollective or a directory.
+
+    To find out what a provider supports, check its boolean attributes instead of its class.
+    """
 
     supports_writes: ClassVar[bool] = True
     """Whether the provider reads the nodes' actual files and can change them."""
@@ -284,8 +287,8 @@ def open_source(
 def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool = False) -> list[Node] | None:
     """Fetch an environment's nodes from Nailgun.
 
-    Return None if Nailgun is not configured or the environment does not exist. If you will delete the data of unlisted
-    nodes, set ``confirm`` to verify the list with ``NailgunClient.confirm_node_list``.
+    Return None if Nailgun is not configured or the environment does not exist. Set ``confirm`` to verify with a second
+    request that the list is complete. Always do so before deleting the data of nodes that are missing from the list.
     """
     nailgun, nodes = session.connect_nailgun(), None
     if nailgun is None:

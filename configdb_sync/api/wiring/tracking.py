@@ -37,8 +37,9 @@ def open_tracker(session: Session, environment_id: int) -> Iterator[DeploymentTr
 def find_running_batch(session: Session, environment_id: int) -> list[str] | None:
     """Return the node IDs of the rollout batch that Fuel is currently deploying, or None.
 
-    A stage uses the result to sync only those nodes. Nailgun must confirm that the batch's transaction is running,
-    because an interrupted batch remains in the rollout journal while Fuel runs other deployments.
+    A stage uses the result to sync only those nodes. The IDs are returned only if Nailgun confirms that the batch's
+    transaction is still running. The rollout journal alone is not reliable, because it may list an interrupted batch
+    while Fuel is running an unrelated deployment.
     """
     try:
         with closing(session.open_database()) as database:
@@ -71,9 +72,10 @@ def find_running_deployment(session: Session, environment_id: int) -> int | None
 def track_changes(
     session: Session, storage: OverrideStorage, check_writable: Callable[[str], None]
 ) -> Iterator[WriteAccess]:
-    """Yield a ``WriteAccess`` that updates the key counts and the findings immediately after each override change.
+    """Yield a ``WriteAccess`` object that keeps the stored status up to date while overrides are edited.
 
-    The caller must hold the environment lock.
+    Each override change immediately updates the stored numbers of pending, synced and deployed keys. The findings about
+    blocked changes are updated too. The caller must hold the environment lock.
     """
 
     def record_blocked(blocked: BlockedChanges) -> None:

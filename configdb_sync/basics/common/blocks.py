@@ -49,8 +49,8 @@ class BlockReader(Generic[T]):
     ``convert(key, block)`` is called only for blocks that are not in the cache for the series.
 
     The cache holds the latest object of each series, up to ``max_cache_bytes`` of text in total. It also holds a few
-    large blocks from earlier objects, because nodes with different roles or rules are processed alternately. Cached
-    results depend only on the text, so they never become stale.
+    large blocks from earlier objects. Those blocks are often needed again, because a sync alternates between nodes with
+    different roles or rules. Cached results depend only on the text, so they never become stale.
 
     Callers must serialize access with a lock. Otherwise, every thread would parse each new large block and hold a
     separate copy.
@@ -170,8 +170,9 @@ class LargeBlockCache:
 
     The threads of a sync run share one cache, which holds the last few results of each function.
 
-    Mappings and lists are matched by identity, which is safe only if they are never modified. A sync does not modify
-    them, but a user of the Python API might. The cache is therefore used only inside ``activate``.
+    Cache lookups compare mappings and lists by object identity, which is safe only if these objects are never modified.
+    A sync does not modify them, but a user of the Python API might. The cache is therefore disabled except inside a
+    ``with cache.activate():`` statement.
     """
 
     def __init__(self) -> None:
@@ -230,9 +231,10 @@ def dump_member(key: str, block: Json) -> str:
 
 
 def list_changed_paths(before: Document, after: Document) -> list[tuple[str, ...]]:
-    """Return the deepest key paths at which two documents differ.
+    """Return the paths of the keys that differ between two documents.
 
-    Unlike ``jsonvalues.find_changed_paths``, this function caches the comparison of each pair of large blocks.
+    Only the innermost changed keys are listed, such as ``rabbit.user`` instead of ``rabbit``. Unlike
+    ``jsonvalues.find_changed_paths``, this function caches the comparison of each pair of large blocks.
     """
     paths: list[tuple[str, ...]] = []
     for key in {**before, **after}:

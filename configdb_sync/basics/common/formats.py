@@ -3,8 +3,8 @@
 ``docs/design/storage.md`` describes each format. When you change a released format, increment its version and keep
 support for reading all released versions.
 
-Data with a newer version is rejected. If an older release treated such data as damaged or empty, it could overwrite the
-data.
+Reading data that has a newer format version raises an error. Without this check, an older release could mistake the
+data for damaged or empty data and overwrite it.
 """
 
 from __future__ import annotations

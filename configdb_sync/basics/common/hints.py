@@ -1,4 +1,4 @@
-"""Add ``--env`` to the commands that messages suggest, so that they work on a master with several environments.
+"""Add ``--env`` to suggested commands, so that the commands work on a master with several environments.
 
 Hints are written without ``--env``. The code that displays a hint (on the command line, or in a report, finding,
 notification or web page) passes the hint and the environment ID to ``add_environment``.

@@ -1,8 +1,8 @@
 """Strict parsing, comparison and hashing of JSON values.
 
 A *document* is a JSON object that holds the content of one data source at one level. Its digest is computed from the
-digests of its top-level values. A caller that caches the value digests therefore computes only one more SHA-256 hash
-per document.
+digests of its top-level values. If a caller has cached the digests of those values, hashing the document takes only one
+additional SHA-256 operation.
 
 Comparisons and digests ignore key order but distinguish types: ``1``, ``1.0``, ``true`` and ``"1"`` all differ.
 """
@@ -197,7 +197,7 @@ def dumps(value: Json) -> str:
 
 
 def join_members(member_texts: Iterable[str]) -> str:
-    """Join ``"key":value`` strings into a compact JSON object, copying each only once."""
+    """Join ``"key":value`` strings into a compact JSON object, without making intermediate copies."""
     fragments = [fragment for member_text in member_texts for fragment in (",", member_text)]
     return "".join(["{", *fragments[1:], "}"])
 
@@ -206,8 +206,8 @@ def compress_json(value: Document, *, chunk_depth: int = 0) -> bytes:
     """Serialize an object as zlib-compressed JSON, the storage format of the state database.
 
     If ``chunk_depth`` is set, the values at that nesting depth are serialized and compressed one at a time. This is
-    slower, but avoids holding the whole JSON text in memory. When objects share data, their text can be much larger
-    than the objects themselves.
+    slower, but avoids holding the whole JSON text in memory. The text can need much more memory than ``value`` does,
+    because a shared object is written out at every occurrence.
     """
     compressor = zlib.compressobj()
     compressed = [compressor.compress(chunk.encode("ascii")) for chunk in _iter_chunks(value, chunk_depth)]
@@ -328,7 +328,7 @@ EMPTY_DIGEST = hash_document({})
 def find_changed_paths(
     before: JsonOrAbsent, after: JsonOrAbsent, path: tuple[str, ...] = ()
 ) -> Iterator[tuple[str, ...]]:
-    """Yield the deepest paths at which two values differ. Lists are compared as single values."""
+    """Yield the paths of the innermost keys that differ between two values. Lists are compared as a whole."""
     if is_json_equal(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict):

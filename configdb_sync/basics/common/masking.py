@@ -66,8 +66,8 @@ def contains_mask(value: Json) -> bool:
 def erase_digests(value: Json) -> Json:
     """Replace the placeholders in a masked value with placeholders that do not depend on the secrets (T17).
 
-    This prevents a user who knows one password from seeing where else it is used. Masked mapping keys are numbered by
-    position, because they must remain unique.
+    Normally, equal secrets have equal placeholders, so a user who knows one password could see where else it is used.
+    Masked mapping keys are numbered by position, because they must remain unique.
     """
     if isinstance(value, dict):
         return {
@@ -97,8 +97,8 @@ class Masker:
 
     Attributes:
         secret_keys: Paths that are secret regardless of their names, such as the keys of sensitive rules.
-        secret_fields: Path suffixes of one or two segments that are secret at any depth. They are needed because Fuel
-            repeats a node's attributes in several node lists.
+        secret_fields: Key paths of one or two segments. Any key whose path ends in these segments is secret, however
+            deeply it is nested. This is needed because Fuel repeats a node's attributes in several node lists.
         secret_values: Strings that are secret wherever they occur.
         show_secrets: Whether to disable masking.
     """
@@ -123,10 +123,11 @@ class Masker:
         )
 
     def with_secrets_in(self, documents: Iterable[Document]) -> Masker:
-        """Return a masker that also masks the secrets found in ``documents`` when they appear out of context.
+        """Return a masker that also remembers the secrets in ``documents``, and masks them wherever they appear.
 
-        The new masker detects copies of these secrets under other keys. It also masks a value that is displayed without
-        the adjacent field that labels it as secret.
+        The new masker detects copies of these secrets under other keys. It also remembers where each secret is stored.
+        For example, after seeing ``{name: db_password, value: x}``, it masks ``value`` even if ``name`` is not
+        displayed.
         """
         if self.show_secrets:
             return self
@@ -146,10 +147,11 @@ class Masker:
         return replace(self, secret_keys=self.secret_keys | paths, secret_values=self.secret_values | values)
 
     def with_keys_of_copies(self, value: Json, path: Path = ()) -> Masker:
-        """Return a masker that also masks every key in ``value`` that currently holds a copy of a known secret.
+        """Find the keys in ``value`` that hold a known secret, and return a masker that treats these keys as secret.
 
-        On other nodes and in other versions of the document, the same keys may hold passwords that are unknown to this
-        masker. ``path`` is the location of ``value`` in its document.
+        The new masker hides any value of these keys. This matters because, on another node or in another version of the
+        document, the same key may hold a password that the masker has never seen. ``path`` is the location of ``value``
+        in its document.
         """
         paths = [copy_path for copy_path in self._iter_paths_of_copies(path, value) if not self.is_secret(copy_path)]
         return self.with_secrets(keys=paths) if paths else self

@@ -75,7 +75,7 @@ def suggest_names(name: str, candidates: Iterable[str]) -> str:
 
 
 def format_names(names: Iterable[str]) -> str:
-    """Join names with commas. A long list is cut after ten names, and ends with the total."""
+    """Join names with commas. If there are more than ten, show the first ten and the total number of names."""
     name_list = list(names)
     if len(name_list) <= 10:
         return ", ".join(name_list)
@@ -83,7 +83,9 @@ def format_names(names: Iterable[str]) -> str:
 
 
 def format_component_name(tenant_id: str, environment_id: int) -> str:
-    """Return ``<tenant>/<environment>``, the component that groups a tenant's data sources in an environment.
+    """Return the name of a tenant's ConfigDB component, as ``<tenant>/<environment>``.
+
+    The component groups the data sources that the tenant owns in the environment.
 
     A name longer than ``MAX_NAME_LENGTH`` is truncated and ends with a digest of the full name.
     """
@@ -97,15 +99,18 @@ def format_component_name(tenant_id: str, environment_id: int) -> str:
 def format_bookkeeping_component_name(environment_id: int) -> str:
     """Return the name of the ConfigDB component that holds the ``bookkeeping`` data source.
 
-    The leading slash distinguishes it from tenant components.
+    That data source stores configdb-sync's internal documents. The component name starts with a slash, which
+    distinguishes it from the names of tenant components.
     """
     return f"/configdb-sync/{environment_id}"
 
 
 def format_extra_component_name(data_source: str, environment_id: int) -> str:
-    """Return the name of a separate component for a data source that the server cannot add to an environment (F8).
+    """Return the name of a ConfigDB component that holds a single, newly added data source (F8).
 
-    The name contains a digest of the data source name, because the full name could exceed the length limit.
+    A component is a group of data sources. Some servers cannot modify an existing component, so each new data source
+    needs its own. The component name contains a digest of the data source name, because the full name could exceed the
+    length limit.
     """
     digest = hashlib.sha256(data_source.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"/configdb-sync/extra-{digest}/{environment_id}"
@@ -123,7 +128,10 @@ def parse_level_path(path: str) -> LevelPath:
 
 
 def natural_sort_key(name: str) -> tuple[tuple[str | tuple[int, str], ...], str]:
-    """Return a sort key that puts ``2`` before ``10``, numbers before names, and keeps ``07`` and ``7`` apart."""
+    """Return a sort key that orders numbers by value, so that ``2`` comes before ``10``.
+
+    Numbers sort before other names. ``07`` and ``7`` have different sort keys.
+    """
     chunks = _DIGITS.split(name)
     return tuple(_numeric_sort_key(chunk) if index % 2 else chunk for index, chunk in enumerate(chunks)), name
 
@@ -149,7 +157,10 @@ def _escape_character(character: str) -> str:
 
 @lru_cache(maxsize=1024)  # a response repeats its tenant's name in several links
 def percent_encode(text: str) -> str:
-    """Encode a path segment or query value. ``.`` and ``..`` are encoded too, because clients collapse them."""
+    """Percent-encode a URL path segment or query value.
+
+    The segments ``.`` and ``..`` are encoded too, because HTTP clients would otherwise resolve them as relative paths.
+    """
     if text in {".", ".."}:
         return text.replace(".", "%2E")
     return quote_from_bytes(text.encode("utf-8"), safe="~")

@@ -1,7 +1,7 @@
 """The version and location of this package.
 
-These constants are not defined in the top-level package, because it imports the public API. Importing it from a lower
-layer would create an import cycle.
+These constants have their own module to avoid an import cycle. The top-level package imports the public API, so lower
+layers cannot import anything from the top-level package.
 """
 
 from pathlib import Path

@@ -31,8 +31,8 @@ def open_private_file(path: Path, description: str, *, hint: str) -> Iterator[IO
         hint: The advice to show if the file cannot be read.
 
     Raises:
-        SettingsError: The file is unreadable or accessible to other users, or the file or its symlink belongs to
-            another user.
+        SettingsError: The file cannot be read, or other users can access it. This error is also raised if another user
+            owns the file or the symlink at ``path``.
     """
     with contextlib.ExitStack() as stack:
         try:
@@ -109,9 +109,9 @@ def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
 
 @contextlib.contextmanager
 def create_private_file(path: Path) -> Iterator[IO[bytes]]:
-    """Create a file with mode 0600, and sync it to disk at the end of the block.
+    """Create a file with mode 0600, and flush it to disk when the ``with`` block ends.
 
-    Raises ``OSError``, which is a ``FileExistsError`` if the file already exists.
+    Raises ``FileExistsError`` if the file already exists, and ``OSError`` for other failures.
     """
     flags = os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_NOFOLLOW
     with os.fdopen(os.open(path, flags, 0o600), "wb") as file:
@@ -134,10 +134,11 @@ def _build_read_error(path: Path, description: str, error: OSError, hint: str) -
 
 
 def find_path_risk(path: Path) -> str | None:
-    """Return a description of how another user could redirect an absolute path, or None if nobody could.
+    """Check whether another user could make an absolute path point to a different file.
 
-    The risks are a symlink that belongs to another user, and a parent directory in which others can rename entries.
-    Only the part of the path that exists is checked.
+    Returns a description of the risk, or None if the path is safe. A path is unsafe if it includes another user's
+    symlink, or if other users can rename entries in one of its parent directories. Only the part of the path that
+    exists is checked.
     """
     directory, remaining_parts, link_count = Path("/"), [*path.parts[1:]], 0
     while remaining_parts:

@@ -71,7 +71,10 @@ def format_traceback(error: BaseException) -> str:
 
 
 def describe_exception(error: BaseException) -> str:
-    """Return the exception's type name, followed by its message if that type of exception never quotes input."""
+    """Return the exception's type name and, if it is safe to show, the exception's message.
+
+    The message is included only for exception types that never quote their input, which could contain secrets.
+    """
     name = type(error).__name__
     if isinstance(error, ConfigDBSyncError | ImportError) or (isinstance(error, OSError) and error.errno):
         return f"{name}: {error}"

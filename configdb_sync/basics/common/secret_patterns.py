@@ -126,7 +126,7 @@ def is_generated_word(text: str) -> bool:
 
 
 def may_be_secret(key: str) -> bool:
-    """Return whether a mapping key might itself be a secret, so that a hint must not suggest it."""
+    """Return whether a mapping key might itself be a secret. Such keys must not be suggested in hints."""
     return is_generated_word(key) or next(iter_secrets_in_text(key), None) is not None
 
 
@@ -140,7 +140,7 @@ def is_distinctive(secret: str) -> bool:
 
 
 def find_labeled_secrets(container: dict[str, Json] | list[Json]) -> set[str]:
-    """Return the keys of the items that an adjacent item labels as secret.
+    """Return the keys or indexes of the values that are marked as secret by another item in ``container``.
 
     For example, ``x`` is labeled as secret in ``{name: db_password, value: x}``, ``{secret: true, value: x}`` and
     ``[--password, x]``. List indexes are returned as strings.
@@ -168,7 +168,7 @@ def iter_secrets_in_text(text: str) -> Iterator[str]:
     """Yield the secrets embedded in a string, such as a URL, a command line, or JSON, YAML, INI or XML text.
 
     The string is searched with patterns instead of being parsed, so a result may be only the beginning of a secret. An
-    empty result means that a secret was detected but not extracted.
+    empty string is yielded if the text contains a secret whose value could not be extracted.
     """
     if _MAY_CONTAIN_SECRET.search(text) is None:
         return

@@ -1,8 +1,9 @@
 """Private staging directories for backups, restores and dumps that are in progress (U30).
 
-A staging directory may contain unencrypted data, so it must be cleaned up even if its process is killed. Each staging
-directory is therefore created in the state directory or linked from there, and its process holds a lock on it. If a
-later command finds an unlocked staging directory, it treats the directory as abandoned.
+A staging directory may contain unencrypted data, so it must be cleaned up even if its process is killed. So that later
+commands can find it, each staging directory is created in the state directory or linked from there. The process that
+uses the staging directory holds a lock on it. If a later command finds an unlocked staging directory, it treats the
+directory as abandoned.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ def group_by_line(node_lines: Iterable[tuple[str, str]]) -> list[str]:
 
 
 def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
-    """Return one line for each cause, with the nodes and files that it affects (U14)."""
+    """Group problems by cause, and return one line per cause that lists the affected nodes and files (U14)."""
     problems_by_cause = defaultdict(list)
     for problem in problems:
         problems_by_cause[problem.cause_id].append(problem)
@@ -61,5 +61,8 @@ def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
 
 
 def describe_outage(items: Collection[str]) -> str:
-    """Format the plan or finding message for health items, such as services, that a deployment left down."""
+    """Return a message that lists the services or other monitored items that have been down since a deployment.
+
+    The message appears in rollout plans and in findings.
+    """
     return f"down since a deployment: {format_names(sorted(items))}"

@@ -39,7 +39,7 @@ class Position:
 
     @classmethod
     def from_mark(cls, mark: Any, text: str) -> Position:
-        """Convert a libyaml mark to a position. ``text`` must not include a byte order mark."""
+        """Convert a location reported by libyaml (``mark``) to a ``Position``. ``text`` must not include a BOM."""
         return cls(1, 1).advance(text, 0, mark.index)
 
     @classmethod

@@ -1,7 +1,8 @@
 """Parse chunks of YAML into one entry per top-level key, and cache the results.
 
 A *chunk* is a piece of a file produced by ``splitter``, usually one key with its value. An entry holds the key's value,
-JSON text, digest and type marks (see ``type_marks``).
+its JSON text and its digest. It also holds *type marks*, which record the Ruby types that JSON cannot represent (see
+``type_marks``).
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ MAX_JSON_BYTES = 1 << 26
 
 
 class BlockCache(Generic[T]):
-    """A thread-safe LRU cache that limits the total cost of its values to ``max_cost``."""
+    """A thread-safe LRU cache. Each value has a cost, such as its size, and ``max_cost`` limits the total."""
 
     def __init__(self, max_cost: int) -> None:
         self._cache: LRUCache[Hashable, tuple[T, int]] = LRUCache(max_cost, getsizeof=itemgetter(1))
@@ -82,8 +83,8 @@ class BlockCache(Generic[T]):
 class ChunkCache(Generic[T]):
     """A cache for top-level chunks, with a fixed limit for small chunks and a growable limit for large chunks.
 
-    Every node has some unique small chunks. Without a separate limit, they would fill all the space that large chunks
-    do not use.
+    A chunk is the YAML text of a top-level key and its value. Every node has some small chunks that no other node
+    shares. Without their own limit, these chunks would accumulate until they filled the cache.
     """
 
     def __init__(self, max_cost: int) -> None:
@@ -108,7 +109,9 @@ class ChunkCache(Generic[T]):
 class KeyEntry:
     """A parsed top-level key.
 
-    ``json_member`` is the JSON text ``"key":value``. ``marks`` is None or ``{"key": KIND, "value": MARKS}``.
+    ``json_member`` is the JSON text ``"key":value``. ``marks`` records Ruby types that JSON cannot represent, such as
+    Symbols, in the form ``{"key": KIND, "value": MARKS}`` (see ``type_marks``). It is None if the entry contains no
+    such types.
     """
 
     key: str
@@ -125,10 +128,12 @@ class KeyEntry:
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """One parsed chunk of a file.
+    """The result of parsing one chunk of a file, which is usually a top-level key with its value.
 
-    Line numbers in ``duplicates`` are relative to the chunk. ``anchors`` are the anchors that it defines, and
-    ``external_anchors`` are those that it uses from earlier chunks.
+    Attributes:
+        duplicates: The duplicate keys, with line numbers relative to the start of the chunk.
+        anchors: The YAML anchors that the chunk defines.
+        external_anchors: The names of the anchors from earlier chunks that this chunk refers to.
     """
 
     entries: tuple[KeyEntry, ...]
@@ -168,21 +173,21 @@ class _CannotSplitError(Exception):
 
 
 class BlockParser:
-    """A YAML parser that caches the children of large blocks, so that only changed children are parsed again."""
+    """A YAML parser that caches each item of a large mapping or list, and reparses only the changed items."""
 
     def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
         self.scalar_cache = scalar_cache
         self.child_cache: BlockCache[tuple[_SerializedChild, ...]] = BlockCache(cache_size)
 
     def parse(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
-        """Parse a YAML mapping. If the text is large, split it and parse each child separately.
+        """Parse a YAML mapping. If the text is large, split it and parse each nested item separately.
 
         Args:
             anchors: The anchors defined in earlier chunks of the file.
 
         Raises:
-            UnreadableDocumentError: The text cannot be parsed. If it is only one chunk, the file may still be valid,
-                and the caller must parse the entire file instead.
+            UnreadableDocumentError: The text cannot be parsed. If ``text`` is only a part of a file, the file as a
+                whole may still be valid. The caller must then parse the entire file instead.
         """
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
@@ -281,7 +286,10 @@ def _format_duplicate_warning(duplicate: DuplicateKey) -> str:
 
 
 def hash_anchor(anchor: Anchor) -> str:
-    """Return a digest of an anchor's value and types. Raises ``UnreadableDocumentError`` if its keys collide."""
+    """Return a digest of a YAML anchor's value, including its Ruby types.
+
+    Raises ``UnreadableDocumentError`` if two keys of a mapping would be identical in JSON, such as ``1`` and ``"1"``.
+    """
     try:
         value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:

@@ -46,7 +46,10 @@ _UNKNOWN = object()
 
 @dataclass(frozen=True, slots=True)
 class Anchor:
-    """An anchored value, with its expanded size in characters and its nesting depth (``height``)."""
+    """A value that has a YAML anchor (``&name``).
+
+    ``size`` is the value's length in characters after aliases are expanded. ``height`` is its nesting depth.
+    """
 
     value: Value
     size: int
@@ -74,8 +77,9 @@ class ParsedYaml:
 def parse_yaml(text: str, scalar_cache: ScalarCache, anchors: Mapping[str, Anchor] | None = None) -> ParsedYaml:
     """Parse a single YAML document without a BOM. ``anchors`` are the anchors defined before the text.
 
-    Raises ``UnreadableDocumentError`` for input that libyaml or Ruby rejects, multiple documents, tags and scalars that
-    JSON cannot represent, recursive aliases, and excessive nesting or alias expansion.
+    Raises ``UnreadableDocumentError`` if libyaml or Ruby would reject the text, or if JSON cannot represent one of its
+    tags or scalars. The same error is raised for multiple documents, recursive aliases, excessive nesting and excessive
+    alias expansion.
     """
     builder = _ValueBuilder(text, scalar_cache, anchors or {})
     try:

@@ -1,6 +1,7 @@
-"""The list of data sources: each layout's defaults, modified by the ``data_sources`` setting (U7, F4).
+"""Build the list of data sources from the defaults and the ``data_sources`` setting (U7, F4).
 
-The defaults follow the ``hiera.yaml`` of Fuel 9.0 to 11.
+Each layout of ``/etc/hiera`` (Fuel 9 or Fuel 10) has its own defaults. They follow the ``hiera.yaml`` of Fuel 9.0 to
+11.
 """
 
 from __future__ import annotations
@@ -61,9 +62,10 @@ PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
 
 
 def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequence[Json]) -> tuple[DataSource, ...]:
-    """Return a node's data sources: the defaults, changed by the plugin's settings and then by ``entries``.
+    """Return a node's data sources.
 
-    Raises ``SettingsError`` for an invalid entry.
+    The list starts with the defaults for ``layout``. The entries from the Fuel plugin's settings are applied first,
+    followed by ``entries``. Raises ``SettingsError`` for an invalid entry.
     """
     plugin_entries: Json = facts
     for key in PLUGIN_ENTRIES_KEY:
@@ -81,8 +83,8 @@ def apply_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -
 
     - An entry without a path uses its name as the path.
     - An entry for an existing data source changes the path but not the position in the list.
-    - ``-name`` removes a data source. The same setting applies to both layouts, so removing a default data source of
-      the other layout is not an error.
+    - ``-name`` removes a data source. Fuel 9 and Fuel 10 nodes share the setting but have different default data
+      sources. It is therefore not an error to remove a default that exists only in the other Fuel version.
 
     Raises ``SettingsError`` if an entry is malformed, duplicates a name or path, or has a name that ConfigDB does not
     allow.
@@ -103,7 +105,10 @@ def apply_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -
 
 
 def check_entries(entries: Sequence[Json]) -> None:
-    """Raise ``SettingsError`` for entries that are invalid regardless of the data sources they are applied to."""
+    """Validate the entries of a ``data_sources`` setting without applying them.
+
+    Raises ``SettingsError`` if an entry is malformed, or if two entries assign different paths to the same name.
+    """
     if isinstance(entries, (str, Mapping)):
         raise SettingsError(
             f"the setting 'data_sources' must be a list, not {_quote_and_truncate(entries)}", hint=_SYNTAX_HINT

@@ -51,8 +51,8 @@ class DataSource:
 def find_name_problem(name: str) -> str | None:
     """Return the reason why ``name`` is not a valid data source name, or None.
 
-    In URLs, ConfigDB would treat a numeric name as an ID, and the tenant API would treat a name that ends in
-    ``action/move`` as a move request (T1).
+    Some names are invalid because they would be ambiguous in URLs. ConfigDB would mistake a numeric name for an ID. The
+    tenant API would mistake a name that ends in ``action/move`` for a move request (T1).
     """
     return _pick_first_problem(
         (_has_invalid_segment(name.split("/")), "is empty or has an empty, '.' or '..' segment"),
@@ -112,8 +112,8 @@ class NodeMap:
     """The mapping between one node's data sources and its files. Paths are relative to ``/etc/hiera``.
 
     Attributes:
-        sources: File paths by data source name. Includes the declared data sources, even if their files are missing,
-            and the existing files that match a wildcard such as ``plugins/*``.
+        sources: File paths by data source name. Explicitly declared data sources are included even if their files are
+            missing. For a wildcard such as ``plugins/*``, only existing files are included.
         undeclared: The files that do not belong to any data source.
         errors: Errors by path, for files that match a wildcard but cannot be data sources.
         notes: The reason why a declared data source has no path on this node, by data source name.
@@ -160,8 +160,9 @@ def map_data_sources_to_files(
     """Map data sources to a node's files.
 
     If two declared data sources expand to the same path, the file is assigned to the data source with fewer
-    placeholders. Ties are broken by the longer literal text, and then by declaration order. A declared data source
-    always takes precedence over a wildcard such as ``plugins/*``.
+    placeholders. If both have the same number, the path with more literal characters is preferred, and after that the
+    data source that was declared first. A declared data source always takes precedence over a wildcard such as
+    ``plugins/*``.
     """
     names_by_path: dict[str, str] = {}
     notes: dict[str, str] = {}

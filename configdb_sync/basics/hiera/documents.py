@@ -76,7 +76,11 @@ class HieraDocument:
         return join_members(members).encode("ascii")
 
     def get_type_marks(self) -> Mapping[str, Json]:
-        """Return ``{"key": KIND, "value": MARKS}`` for each top-level key with Ruby-only types (see ``type_marks``)."""
+        """Return a description of the Ruby types that JSON cannot represent, such as Symbols, by top-level key.
+
+        Each entry has the form ``{"key": KIND, "value": MARKS}`` (see ``type_marks``). Keys without such types are
+        omitted.
+        """
         return {key: entry.marks for key, entry in self._entries.items() if entry.marks is not None}
 
 
@@ -92,7 +96,10 @@ class HieraReader:
         self._lock = threading.Lock()
 
     def read(self, raw: bytes) -> HieraDocument:
-        """Parse the bytes of a file. Raises ``DocumentError``, to which the caller adds the node and file name."""
+        """Parse the bytes of a file.
+
+        Raises ``DocumentError`` on failure. The caller must add the node and the file name to the error.
+        """
         # Parsing is CPU-bound, and concurrent threads would all parse the same uncached blocks.
         with self._lock:
             return HieraDocument(raw, *self._parse_entries(decode(raw)), self)
@@ -199,7 +206,10 @@ def _get_key_kind(entry: KeyEntry) -> Json:
 
 
 def build_document_from_values(values: Mapping[str, Json]) -> HieraDocument:
-    """Wrap JSON values that do not come from a file. The document has no type marks and cannot be rewritten."""
+    """Create a ``HieraDocument`` from JSON values instead of from a file.
+
+    The document has no information about Ruby types, and cannot be passed to ``rewrite_document``.
+    """
     return HieraDocument(
         b"", {key: KeyEntry.from_value(key, value) for key, value in values.items()}, (), HieraReader()
     )

@@ -26,7 +26,13 @@ _ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t", "\r": "\\r"}
 
 @dataclass(frozen=True, slots=True)
 class YamlStyle:
-    """A file's formatting: the indent per mapping level, the offset of a list's dash from its key, and the newline."""
+    """The formatting conventions of a YAML file.
+
+    Attributes:
+        indent: The number of spaces by which a nested mapping is indented.
+        dash_offset: The number of spaces by which a list's dashes are indented, relative to the parent key.
+        newline: The line ending.
+    """
 
     indent: int = 2
     dash_offset: int = 0

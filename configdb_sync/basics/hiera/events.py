@@ -25,7 +25,10 @@ STREAM_END: Any = events.StreamEndEvent
 
 
 def iter_events(text: str) -> Iterator[Any]:
-    """Yield the events of a text without a BOM, except ``STREAM_END``. Raises ``yaml.YAMLError``."""
+    """Yield libyaml's parser events for ``text``, omitting ``STREAM_END``.
+
+    ``text`` must not start with a byte order mark. Raises ``yaml.YAMLError`` if it is not valid YAML.
+    """
     next_event = CParser(text).get_event
     while type(event := next_event()) is not STREAM_END:
         yield event
@@ -48,7 +51,7 @@ _MAX_CACHED_SCALARS = 20_000
 
 
 class TagError(ScalarError):
-    """A tag denotes a type that JSON cannot represent."""
+    """Raised when a YAML tag specifies a type that JSON cannot represent."""
 
 
 class ScalarCache:
@@ -103,7 +106,7 @@ def _reject_nul(value: Scalar) -> Scalar:
 
 
 def convert_key(value: object) -> str | RubyScalar:
-    """Convert a mapping key to a string, or to a ``RubyScalar`` for an integer, Symbol, date or time.
+    """Return a string key unchanged, and an integer, Symbol, date or time key as a ``RubyScalar``.
 
     Raises ``ScalarError`` for keys that JSON cannot represent: booleans, null, floats and collections.
     """
@@ -119,7 +122,11 @@ _NOT_A_VALID_SCALAR = object()
 
 @dataclass(frozen=True, slots=True)
 class KeyPosition:
-    """A key with its parent path and 1-based position. ``is_unsupported`` means that JSON cannot represent it."""
+    """The location of a mapping key in a YAML file.
+
+    ``path`` leads to the mapping that contains the key. ``line`` and ``column`` start at 1. ``is_unsupported`` is true
+    if JSON cannot represent the key.
+    """
 
     path: tuple[object, ...]
     key: str | RubyScalar
@@ -129,13 +136,13 @@ class KeyPosition:
 
     @property
     def text(self) -> str:
-        """The key's JSON form."""
+        """The key as a string, as it appears in JSON."""
         return str(self.key)
 
 
 @dataclass(frozen=True, slots=True)
 class DuplicateKey:
-    """Two keys of one mapping that have the same JSON form."""
+    """Two keys in the same mapping that are identical after conversion to JSON."""
 
     first: KeyPosition
     second: KeyPosition
@@ -148,7 +155,7 @@ class DuplicateKey:
 
     @property
     def is_collision(self) -> bool:
-        """Whether the keys are different in Ruby, like ``1`` and ``"1"``."""
+        """Whether the two keys are identical only in JSON and differ in Ruby, like ``1`` and ``"1"``."""
         return self.first.key != self.second.key
 
 
@@ -167,7 +174,10 @@ def iter_keys(text: str, scalar_cache: ScalarCache) -> Iterator[KeyPosition]:
 
 
 def find_duplicate_keys(text: str, scalar_cache: ScalarCache) -> Iterator[DuplicateKey]:
-    """Yield each key whose JSON form already appeared in the same mapping, with the previous occurrence."""
+    """Yield each repeated key of a mapping, paired with its previous occurrence.
+
+    Keys are compared after conversion to JSON, so ``1`` and ``"1"`` count as the same key.
+    """
     for container, position in _iter_keys_with_mapping(text, scalar_cache):
         previous = container.positions_by_key.get(position.text)
         container.positions_by_key[position.text] = position

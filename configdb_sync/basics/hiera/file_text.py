@@ -1,6 +1,6 @@
 """Split a file's text by top-level key, so that single keys can be replaced and restored byte for byte.
 
-The key boundaries, indentation and anchors come from libyaml's marks.
+The key boundaries, indentation and anchors are determined from the text positions that libyaml reports.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ class FileText:
         return replace(self, sections=tuple(sections))
 
     def append_section(self, key: str, text: str) -> FileText:
-        """Return a copy with a key appended. The copy lacks a final newline if the original did."""
+        """Return a copy with a key appended. The copy ends with a newline unless the original lacks one."""
         last_gap = self.sections[-1].gap if self.sections else self.head
         newline = self.style.newline
         if last_gap.endswith("\n") or not (last_gap or self.sections):
@@ -128,7 +128,8 @@ class FileTextParser:
         """Split a file into one section per top-level key. The file must contain a mapping or be empty.
 
         Returns None if the keys cannot be edited individually, in which case the whole file must be rewritten. This
-        happens with a flow-style root, ``? `` keys, several keys on one line, or unusual line break characters.
+        happens if the file has a top-level mapping in braces (``{a: 1}``), explicit keys (``? key``), several keys on
+        one line, or unusual line break characters.
         """
         text = raw.decode("utf-8")
         head = BOM if text.startswith(BOM) else ""

@@ -1,6 +1,7 @@
 """Describe the parts of a node's Hiera hierarchy that configdb-sync cannot evaluate in a lookup (U24, U33).
 
-These *gaps* can cause Hiera on the node to return a different value. This module performs no I/O.
+These *gaps* can cause Hiera on the node to return a different value than configdb-sync reports. This module performs no
+I/O.
 """
 
 from __future__ import annotations
@@ -25,8 +26,10 @@ class HierarchyGap:
         description: A phrase that explains which part is not evaluated, and why. It never contains Hiera values.
         position: The number of evaluated data sources that Hiera reads before this part.
         keys: The top-level keys in this part, or None if they are unknown.
-        unread_file: The affected file, if Hiera definitely reads it.
-        data_source: The affected data source, if its values are available but it is unknown whether Hiera reads them.
+        unread_file: The path of the file, if the gap is a file that Hiera definitely reads but whose values are
+            unknown.
+        data_source: The name of the data source, if the gap is a data source that Hiera may or may not read. Its values
+            are available.
     """
 
     description: str
@@ -43,9 +46,10 @@ class HierarchyGap:
 
 
 def describe_lookup_options(layers: Sequence[Layer], keys: Collection[str], merge: MergeStrategy) -> Iterator[str]:
-    """Yield a warning for each layer whose ``lookup_options`` could change the lookup of any of the ``keys``.
+    """Yield a warning for each document whose ``lookup_options`` could affect the lookup of any of the ``keys``.
 
-    Options that only select the ``merge`` strategy that is already in use do not cause a warning.
+    configdb-sync ignores ``lookup_options``. No warning is needed if the options merely select the same strategy as the
+    ``merge`` argument.
     """
     plain_options = ({"merge": merge.value}, {"merge": {"strategy": merge.value}})
     for layer in layers:

@@ -49,7 +49,10 @@ class HieraLevel(NamedTuple):
 
     @property
     def file(self) -> str | None:
-        """The file that Hiera reads if all unresolved expressions are empty, or None if the path would be invalid."""
+        """The file that Hiera would read if every unresolved ``%{...}`` expression expanded to an empty string.
+
+        The value is None if the resulting path is invalid.
+        """
         path = "".join(self.parts[::2])
         return None if _INVALID_PATH.search(path) else path + SUFFIX
 
@@ -81,9 +84,11 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
         version: The format version of ``hiera.yaml``.
         hash_merge: The merge strategy that ``hiera_hash`` uses.
         merge_notes: Messages about the deep merge options that lookups ignore.
-        unread_files: Files that the levels may refer to, but that are not data sources or could not be read.
+        unread_files: Files that Hiera may read but whose values are unknown, because they are not data sources or were
+            unreadable.
         option_types: The Puppet resource types, such as ``nova_config``, for the service configuration files on the
-            node. They are stored with the hierarchy because both determine where an override is written (F10).
+            node. They are stored with the hierarchy because the types and the hierarchy together determine where an
+            override is written (F10).
     """
 
     levels: tuple[str, ...]
@@ -99,7 +104,10 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
         return [HieraLevel(level, tuple(split_template(level, scope))) for level in self.levels]
 
     def with_rejection(self, error: DocumentError) -> Hierarchy:
-        """Return a copy to use as a fallback, with a note that explains why the node's ``hiera.yaml`` was rejected."""
+        """Return a copy of this hierarchy to use in place of a node's unusable ``hiera.yaml``.
+
+        The copy has a note that explains why the file is ignored.
+        """
         return msgspec.structs.replace(self, notes=(f"the whole file is ignored: {error.message}",))
 
 
@@ -120,7 +128,10 @@ def from_json(value: Json) -> Hierarchy:
 
 
 def parse(raw: bytes) -> Hierarchy:
-    """Parse a ``hiera.yaml``. Raises ``DocumentError`` if it is invalid or reads no files in ``/etc/hiera``."""
+    """Parse a ``hiera.yaml``.
+
+    Raises ``DocumentError`` if the file is invalid, or if its hierarchy does not include any file in ``/etc/hiera``.
+    """
     values = HieraReader().read(raw).values
     config = {key.removeprefix(":"): value for key, value in values.items()}
     levels = config.get("hierarchy", [] if config.get("version") == 5 else ["common"])

@@ -107,7 +107,10 @@ class NodeSettings:
         return {layer.name: layer.document for layer in self.all_layers}
 
     def select_key(self, key: str) -> dict[str, Document]:
-        """Return ``documents`` with each document limited to one top-level key, or empty if it lacks the key."""
+        """Return a copy of ``documents`` in which each document contains only the top-level key ``key``.
+
+        A document that does not contain the key becomes empty.
+        """
         return {name: {key: document[key]} if key in document else {} for name, document in self.documents.items()}
 
 
@@ -117,8 +120,8 @@ class LayerBuilder:
 
     Attributes:
         data_sources: Entries of the ``data_sources`` setting, which modify the default data sources.
-        hierarchy: A hierarchy to use for all nodes. If None, each node's hierarchy is used, with the default order as a
-            fallback when the node's hierarchy is unknown.
+        hierarchy: A hierarchy to use for all nodes. If it is None, each node's own hierarchy is used. A node whose
+            hierarchy is unknown uses the default order.
     """
 
     data_sources: Sequence[Json] = ()
@@ -214,7 +217,9 @@ class LayerBuilder:
     def build_from_files(
         self, node_id: str, files: Mapping[str, Document], unreadable_paths: Collection[str], node_hierarchy: Hierarchy
     ) -> NodeSettings:
-        """Build a node's layers from all its files, whether they are data sources or not. Raises ``NodeError``.
+        """Arrange all of a node's files in Hiera's lookup order, including files that are not data sources.
+
+        Raises ``NodeError``.
 
         Paths are relative to ``/etc/hiera``.
         """

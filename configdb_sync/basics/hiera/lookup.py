@@ -1,8 +1,9 @@
 """Hiera lookups: layer order, merge strategies, dotted keys and interpolation (U24).
 
-The rules are those of Puppet's ``lookup`` function, which match Hiera 3 for a single value. The root key is looked up
-and merged first, and the rest of a dotted key then selects from the result. ``deep`` corresponds to ``hiera_hash``
-with ``merge_behavior: deeper``, which Fuel's ``hiera.yaml`` sets.
+Lookups behave like Puppet's ``lookup`` function. For a single value, Hiera 3 behaves the same way. For a dotted key
+such as ``rabbit.user``, the root key (``rabbit``) is looked up and merged first. The rest of the key (``user``) is then
+read from the merged value. ``deep`` corresponds to ``hiera_hash`` with ``merge_behavior: deeper``, which Fuel's
+``hiera.yaml`` sets.
 """
 
 from __future__ import annotations
@@ -49,9 +50,11 @@ class MergeStrategy(StrEnum):
 
 
 class HieraLookupError(ValueError):
-    """Hiera would fail this lookup because of unmergeable values, a malformed key or unbounded interpolation.
+    """Raised for a lookup that would also fail in Hiera.
 
-    The message never quotes an interpolation, because a password may contain ``%{`` by chance.
+    The cause is a malformed key, values that cannot be merged, or an interpolation that expands without limit.
+
+    The message never includes the text of a ``%{...}`` expression, because a password may contain ``%{`` by chance.
     """
 
 
@@ -71,8 +74,9 @@ class HieraResult:
         layers: The indexes of all layers that contain the root key. With ``MergeStrategy.FIRST``, only the first of
             these layers supplies the value.
         unknown_variables: The variables that were not in the scope, and were interpolated as empty strings.
-        search_depths: How far the search went for the root key and for each interpolated key. The depth is the index of
-            the layer at which the search stopped, or the number of layers if it did not stop early.
+        search_depths: How far down the hierarchy each key was searched for. This covers the root key and every key that
+            was looked up during interpolation. The depth is the index of the layer at which the search stopped, or the
+            number of layers if it did not stop early.
     """
 
     exists: bool
@@ -83,7 +87,10 @@ class HieraResult:
 
 
 def parse_key(text: str) -> LookupKey:
-    """Split a dotted key into segments. Quotes protect dots, as in ``"a.b".c``. Raises ``HieraLookupError``."""
+    """Split a dotted key into segments.
+
+    A quoted segment may contain dots, as in ``"a.b".c``. Raises ``HieraLookupError``.
+    """
     try:
         (root, _), *segments = split_key(text)
     except ValueError as error:

@@ -23,8 +23,8 @@ class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
     Attributes:
         changed: The keys whose base value was changed or removed by an override.
         added: The keys that were added by an override.
-        unknown: The keys that Fuel may since have set to the same value as the override. Their earlier base value must
-            not be restored automatically.
+        unknown: The keys whose base value is uncertain, because Fuel may have set the same value as the override in the
+            meantime. The base value from before the override must not be restored automatically.
     """
 
     changed: tuple[KeyPath, ...] = ()

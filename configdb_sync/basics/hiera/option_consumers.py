@@ -1,7 +1,8 @@
 """Determine which daemons use a service option (U38). This module performs no I/O.
 
-A daemon is assumed to use every option in its configuration files. The only exceptions are the server-only options in
-``neutron.conf``, because restarting the Neutron agents unnecessarily would interrupt instance traffic.
+A daemon is assumed to use every option in its configuration files. The only exceptions are the options in
+``neutron.conf`` that only the Neutron server uses. Changing these options should not restart the Neutron agents,
+because a restart interrupts instance traffic.
 
 The lists of server-only options are based on the source code of Neutron 8.4, 9.4 and 10.0, in which no agent code reads
 these options. The lists cannot be derived from the options that a daemon registers: the agents register ``[database]``

@@ -15,19 +15,22 @@ OptionOrigin: TypeAlias = Literal["file", "default", "absent", "unknown"]
 
 
 class OptionFile(NamedTuple):
-    """A configuration file, and the names of the daemons that read it, as ``ps`` shows them."""
+    """A service's configuration file and the daemons that read it. Daemons are named as in ``ps`` output."""
 
     path: str
     programs: tuple[str, ...]
 
     @property
     def project(self) -> str:
-        """The service's Python package, such as ``nova``. Its daemons run as the user of that name."""
+        """The service's Python package name, such as ``nova``. This is also the user that its daemons run as."""
         return self.programs[0].partition("-")[0]
 
     @property
     def is_paste(self) -> bool:
-        """Whether this is a Paste file. Unlike oslo.config options, Paste sections and options are not declared."""
+        """Whether this is a Paste Deploy file, such as ``api-paste.ini``.
+
+        A service declares its valid oslo.config options, but it has no such list for the contents of a Paste file.
+        """
         return self.path.endswith("paste.ini")
 
 

@@ -1,8 +1,8 @@
 """Path templates with Hiera placeholders, such as ``override/node/%{::fqdn}``.
 
 Variables are supported: ``%{fqdn}``, ``%{::fqdn}`` and dotted paths such as ``%{network_metadata.vips.0}``. Functions
-such as ``%{hiera('x')}`` are rejected. Unlike in Hiera, an unknown variable is an error, because a partial path would
-name a different file.
+such as ``%{hiera('x')}`` are rejected. Unlike in Hiera, an unknown variable is an error, because omitting the variable
+would produce the path of a different file.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 @dataclass(frozen=True)
 class PathTemplate:
-    """A parsed path, with literal text at even indexes and fact names at odd ones."""
+    """A parsed path template, stored as alternating literal text (even indexes) and fact names (odd indexes)."""
 
     parts: tuple[str, ...]
 

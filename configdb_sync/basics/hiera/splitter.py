@@ -1,8 +1,9 @@
 """Decode a file and split its text into chunks that can be parsed separately.
 
-A *boundary* is a line that starts with a simple plain key, or with ``- `` in a list, in the same column as its
-siblings. Nothing is parsed here, so a boundary may lie inside a quoted string or flow collection. The chunk then fails
-to parse, and the caller must fall back to the entire text. See ``docs/design/files.md``.
+The text is split at *boundaries*. A boundary is a line that starts with a simple unquoted key or a list dash (``- ``),
+and has the same indentation as the other keys or items. Nothing is parsed here, so a boundary may lie inside a quoted
+string or flow collection. The chunk then fails to parse, and the caller must fall back to the entire text. See
+``docs/design/files.md``.
 """
 
 from __future__ import annotations
@@ -43,7 +44,10 @@ def decode(raw: bytes) -> str:
 
 
 def add_symlink_hint(error: UnreadableDocumentError, text: str) -> UnreadableDocumentError:
-    """Replace the hint of ``error`` if the text looks like the target of a symbolic link, and return the error."""
+    """Return ``error``, with a hint about symbolic links if the file's text consists only of a path.
+
+    Such a file may be a symbolic link that was copied as a regular file.
+    """
     if len(text) < 4096 and _PATH.fullmatch(text):
         error.hint = "the file contains only a path; it may be a symbolic link that was copied as a regular file"
     return error
@@ -67,7 +71,7 @@ _UNSUPPORTED_LINE_START = r"(?P<unsupported>---|\.\.\.|[%?])"
 
 @dataclass(frozen=True, slots=True)
 class BlockBody:
-    """The chunks of the mapping or list under one key."""
+    """The YAML text of one key's mapping or list, split into chunks that can be parsed separately."""
 
     key: str
     is_mapping: bool
@@ -88,8 +92,8 @@ class DocumentSplitter:
     def split(self, text: str) -> list[str] | None:
         """Return the chunks of a document, omitting its header (comments and one bare ``---``).
 
-        Returns None if the text does not start with a plain key, or has unusual line breaks, document markers,
-        directives or ``?`` keys.
+        Returns None if the text cannot be split safely. To be split, the text must start with an unquoted key. It must
+        not contain unusual line breaks, additional document markers, YAML directives or explicit keys (``? key``).
         """
         if any(character in text for character in _UNSUPPORTED_ASCII):
             return None
@@ -124,7 +128,7 @@ class DocumentSplitter:
 
 
 def split_body(text: str) -> BlockBody | None:
-    """Split the value of a chunk's first key into chunks. Returns None if it cannot be split."""
+    """Split the mapping or list under the first key in ``text`` into chunks, or return None if that fails."""
     parent_key = _PARENT_KEY.match(text)
     if parent_key is None:
         return None

@@ -1,15 +1,17 @@
 """Convert Ruby values to JSON and back (U19).
 
 JSON has no Symbols, integer keys, dates or times (``docs/design/files.md``). They are stored as strings
-(``RubyScalar.text``), and separate *type marks* record their positions:
+(``RubyScalar.text``), and separate *type marks* record which strings originally had which type. A type mark has one of
+these forms:
 
 * ``"symbol"``, ``"date"`` or ``"time"``: the value has that type.
-* ``{"keys": KIND}`` or ``{"keys": {key: KIND}}``: all keys of a mapping, or the named keys, have that type, which may
-  also be ``"integer"``. A ``"values": {key: MARKS}`` entry has the marks of the mapping's values.
+* ``{"keys": KIND}`` or ``{"keys": {key: KIND}}``: the type of all keys of a mapping, or of the listed keys. ``KIND`` is
+  one of the types above, or ``"integer"``. An additional ``"values": {key: MARKS}`` entry contains the type marks of
+  the mapping's values.
 * ``{"each": MARKS}`` or ``{"items": {"0": MARKS}}``: the marks of all items of a list, or of the items at some indexes.
 
-When a file is written, an override is converted to the type that the node's file had at the same position. A new key or
-list item is converted if all its siblings have the same type.
+When a file is written, an override is converted to the type that the node's file had at the same position. If all
+existing keys of a mapping or items of a list have the same type, a new key or item is converted to that type.
 
 A string is converted only if it is in the canonical form for the type: ``:x`` becomes a Symbol, but ``07`` and
 ``2016-1-1`` remain strings. This ensures that reading the file again yields exactly the string stored in ConfigDB.
@@ -36,7 +38,10 @@ class KeyCollisionError(ValueError):
 
 
 def to_json(value: Value) -> tuple[Json, Marks]:
-    """Convert a Ruby value to JSON, and also return marks that record its Ruby types. Raises ``KeyCollisionError``."""
+    """Convert a Ruby value to JSON, and return it with its type marks (a record of the original Ruby types).
+
+    Raises ``KeyCollisionError`` if two keys of a mapping would be identical in JSON.
+    """
     if isinstance(value, RubyScalar):
         return value.text, value.kind
     if isinstance(value, dict):
@@ -53,7 +58,10 @@ def key_to_json(key: str | RubyScalar) -> tuple[str, str | None]:
 
 
 def restore_types(value: Json, marks: Marks) -> Value:
-    """Restore the Ruby types recorded in ``marks`` to a JSON value. Marks that do not match the value are ignored."""
+    """Convert a JSON value back to the Ruby types that ``to_json`` recorded in ``marks``.
+
+    A recorded type is ignored if it does not fit the value.
+    """
     if isinstance(marks, str):
         return _restore_scalar_type(value, marks) if isinstance(value, str) else value
     if not isinstance(marks, Mapping):
@@ -73,7 +81,10 @@ def restore_types(value: Json, marks: Marks) -> Value:
 
 
 def restore_key_type(key: str, kind: object) -> str | RubyScalar:
-    """Convert a mapping key to the Ruby type ``kind``, provided that the key is in canonical form for the type."""
+    """Convert a mapping key to the Ruby type ``kind``, if converting it back would produce the same string.
+
+    For example, ``7`` can become an integer, but ``07`` remains a string.
+    """
     scalar = _restore_scalar_type(key, kind) if isinstance(kind, str) else key
     return scalar if isinstance(scalar, RubyScalar) else key
 

@@ -2,17 +2,18 @@
 
 The *original* is the file as it was written on the node, without overrides. The *target* is the desired data.
 
-* A rewrite replaces the top-level keys whose values change, appends new keys, and expands aliases to changed keys. It
-  saves the original text of each affected key, or "" for a new key. The next rewrite uses the saved text to reconstruct
-  the original.
-* Some changes cannot be made or reverted key by key. This applies when a key is removed, and to files with a flow-style
-  root, ``? `` keys, duplicate keys or top-level merge keys. In these cases, only the entire file's text is saved, under
-  ``ENTIRE_FILE``. Because ``ENTIRE_FILE`` is the empty string, the entire text is also saved when a top-level key named
-  "" changes.
-* Saved text remains valid as long as the file contains the exact replacement, even if the key has moved or other keys
-  have changed. Otherwise, the key or file was rewritten on the node, and its current text becomes the new original.
-* Ruby-only types are taken from the original, then from the current file, then from the marks that the caller passes.
-  See ``type_marks``.
+* A rewrite replaces the top-level keys whose values change, appends new keys, and expands any YAML aliases that refer
+  to a changed key. The rewrite saves the original text of each affected key, or "" for a new key. The next rewrite uses
+  the saved text to reconstruct the original.
+* Some changes cannot be made or reverted key by key. Removing a key is such a change. So is any change to a file that
+  has a top-level mapping in braces, explicit keys (``? key``), duplicate keys or top-level merge keys. In these cases,
+  only the entire file's text is saved, under ``ENTIRE_FILE``. Because ``ENTIRE_FILE`` is the empty string, the entire
+  text is also saved when a top-level key named "" changes.
+* Saved text remains valid as long as the file still contains exactly the text that the rewrite wrote, even if the key
+  has moved or other keys have changed. Otherwise, the key or file was rewritten on the node, and its current text
+  becomes the new original.
+* Ruby types that JSON lacks, such as Symbols, are taken from the original if possible. The fallbacks are the current
+  file and then the ``marks`` argument. See ``type_marks``.
 * The new content is parsed again and must match the target, including its types.
 """
 
@@ -41,8 +42,8 @@ class OriginalText:
 
     Attributes:
         text: The original text, or "" if the key did not exist.
-        replacement_digests: The hexadecimal SHA-256 of the replacement text. While a write is unconfirmed, the digests
-            of both the previous and the new replacement are listed.
+        replacement_digests: The hexadecimal SHA-256 of the replacement text. Until a write to the node is confirmed,
+            the file may contain either the previous or the new replacement, so both digests are listed.
     """
 
     text: str = field(repr=False)
@@ -102,8 +103,9 @@ def rewrite_document(
 ) -> Rewrite:
     """Rewrite a file so that it contains ``target``.
 
-    ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` has fallback type marks by
-    top-level key. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby.
+    ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` specifies Ruby types by top-level
+    key (see ``type_marks``), and is used where the file itself does not determine the type. Raises ``DocumentError`` if
+    ``target`` cannot be written as YAML for Ruby.
 
     Every rewrite starts from the node's original file, not from the previous rewrite. Writing the original values
     therefore always restores the original file byte for byte:

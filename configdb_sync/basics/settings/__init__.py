@@ -1,1 +1,1 @@
-"""Settings from flags, environment variables and files, and the state directory."""
+"""Load the settings from flags, environment variables and files. Also manage the state directory."""

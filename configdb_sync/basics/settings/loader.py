@@ -142,7 +142,10 @@ class Settings:
 
     @property
     def has_credentials(self) -> bool:
-        """Whether ``login`` includes a user or token. The plugin's settings may provide only a Keystone URL."""
+        """Whether ``login`` includes a user or a token.
+
+        A non-empty ``login`` is not sufficient, because the plugin's settings sometimes contain only a Keystone URL.
+        """
         return not _CREDENTIAL_VARIABLES.isdisjoint(self.login)
 
     def get_file(self, name: str) -> Path | None:
@@ -207,8 +210,8 @@ def read_settings(
     """Merge and parse the settings from all sources.
 
     Args:
-        flags: The command's flags by field name, with None for those that were not given. An empty flag is an error. In
-            other sources, an empty value counts as unset.
+        flags: The command's flags by field name, with None for those that were not given. A flag whose value is an
+            empty string is an error. In other sources, an empty value counts as unset.
         environ: The environment variables.
         file: The settings file. The default is ``DEFAULT_FILE``, if it exists.
         layers: Sources with lower precedence than the file, highest first.
@@ -238,15 +241,19 @@ def read_settings(
 
 
 def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:
-    """Return the options saved by the ``admin <preset>`` command, by service. Raises ``SettingsError``."""
+    """Return the service options that a command such as ``admin status-page`` saved, keyed by service name.
+
+    ``preset`` is the name of the ``admin`` subcommand. Raises ``SettingsError``.
+    """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     return _parse_services(path, _read_settings_file(path).get("services")) if path.exists() else {}
 
 
 def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None:
-    """Save the options of the ``admin <preset>`` command, or delete its file if ``services`` is empty.
+    """Save the service options of a command such as ``admin status-page`` to a file.
 
-    Raises ``SettingsError`` if the file cannot be written.
+    ``preset`` is the name of the ``admin`` subcommand. If ``services`` is empty, the file is deleted. Raises
+    ``SettingsError`` if the file cannot be written.
     """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     header = f"# Written by the command 'admin {preset}'. To change an option, set it in settings.yaml.\n"

@@ -226,7 +226,7 @@ def parse_name_list(value: Any) -> tuple[str, ...]:
 
 
 def create_choices_parser(choices: tuple[str, ...]) -> Callable[[Any], tuple[str, ...]]:
-    """Return a parser for lists of ``choices``. ``none`` means the empty list."""
+    """Return a parser for a list of names from ``choices``. The input ``none`` produces an empty list."""
 
     def parse(value: Any) -> tuple[str, ...]:
         hint = f"use one or more of {', '.join(map(repr, choices))}, or 'none' by itself"
@@ -246,7 +246,8 @@ def create_choices_parser(choices: tuple[str, ...]) -> Callable[[Any], tuple[str
 def parse_writable_paths(value: Any) -> tuple[str, ...]:
     """Parse the paths on a node below which files may be written, and strip trailing slashes.
 
-    A path must not cover the directories of other environments, so below ``/etc/fuel/cluster`` it must use ``<env>``.
+    The paths must not allow writing to another environment's files. A path inside ``/etc/fuel/cluster`` must therefore
+    start with ``/etc/fuel/cluster/<env>``.
     """
     paths = tuple(path.rstrip("/") for path in parse_name_list(value))
     if not paths:

@@ -34,12 +34,12 @@ class StateDirectory:
 
     @property
     def database_url(self) -> str:
-        """The SQLAlchemy URL of the state database, unless ``--database`` is set."""
+        """The default SQLAlchemy URL of the state database. ``--database`` takes precedence over it."""
         return f"sqlite:///{self.path / 'configdb-sync.sqlite'}"
 
     @property
     def configdb_database_url(self) -> str:
-        """The SQLAlchemy URL of the embedded ConfigDB's database, unless ``--configdb-database`` is set."""
+        """The default SQLAlchemy URL of the embedded ConfigDB. ``--configdb-database`` takes precedence over it."""
         return f"sqlite:///{self.path / 'configdb.sqlite'}"
 
     @property
@@ -95,7 +95,7 @@ class StateDirectory:
         return self.path / f"options-{environment_id}.json"
 
     def create_kept_directory(self, now: datetime) -> Path:
-        """Create a directory in which a restore preserves the unusable databases that it replaces (R8).
+        """Create a directory for keeping the unusable databases that ``admin restore`` replaces (R8).
 
         Raises ``OSError`` if the directory cannot be created.
         """
@@ -111,7 +111,8 @@ class StateDirectory:
 def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_root: bool) -> Path:
     """Return the state directory's path from ``--state``, ``CONFIGDB_SYNC_STATE`` or the user's default.
 
-    Raises ``StateError`` if there is no default, because the user is not root and HOME is not set.
+    Raises ``StateError`` if the default is needed but cannot be determined. This happens if the user is not root and
+    ``HOME`` is not set.
     """
     explicit_path = configured_path or environ.get("CONFIGDB_SYNC_STATE")
     if explicit_path:
@@ -143,8 +144,8 @@ def check_state_exists(path: Path) -> None:
 def open_state(path: Path) -> StateDirectory:
     """Return the state directory, creating it if necessary.
 
-    Raises ``StateError`` if it cannot be created, belongs to another user, is accessible to other users, or could be
-    replaced by them (see ``find_path_risk``).
+    Raises ``StateError`` if the directory cannot be created or belongs to another user. The error is also raised if
+    other users could access or replace the directory (see ``find_path_risk``).
     """
     try:
         _check_path_safety(path)

@@ -26,8 +26,9 @@ from configdb_sync.operations.services.presets import CONFIGDB_API
 def api(*, listen: str | None, disable: bool) -> ExitCode:
     """Enable the ConfigDB API for other tools on a Fuel master.
 
-    Creates a TLS certificate, serves the built-in ConfigDB to Fuel's administrators, and registers it in Keystone's
-    catalog. Options in the "services" section of the settings file take precedence.
+    Creates a TLS certificate, serves the built-in ConfigDB to Fuel's administrators, and registers the API in
+    Keystone's catalog. If the "services" section of the settings file also configures the server, those settings take
+    precedence over this command's options.
     """
     if disable and listen is not None:
         raise click.UsageError("--listen cannot be combined with --disable.")

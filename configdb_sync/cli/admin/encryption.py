@@ -81,8 +81,8 @@ def list_keys(session: Session) -> None:
 def convert(session: Session, *, to_clear: bool) -> None:
     """Encrypt the databases with the first key in the key file.
 
-    You can run this command while services and syncs are running. They pause while the old contents of each table are
-    erased. If the conversion is interrupted, run the command again to resume it.
+    You can run this command while services and syncs are running. Services and syncs pause while the command erases the
+    leftover copies of each table's old data. If the conversion is interrupted, run the command again to resume it.
     """
     remnants = ["earlier backups, dumps and reports", "unused disk blocks"]
     for database, (row_count, server_remnants) in keys.convert_databases(

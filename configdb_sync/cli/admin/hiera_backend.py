@@ -54,8 +54,9 @@ def hiera_backend() -> None:
 def remove(env: Environment, *, source: str, dry_run: bool, output_format: str, **selection: Any) -> ExitCode:
     """Remove the Hiera backend from nodes without a deployment.
 
-    Removes the backend's code, its settings and password, cached documents, and its entry in hiera.yaml. Hiera then
-    reads the node's local files. Disable the backend in the Fuel UI first, or the next deployment installs it again.
+    Deletes the backend's code, settings, password and cached documents, and removes the backend from hiera.yaml. Hiera
+    then reads the node's local files. Disable the backend in the Fuel UI before you run this command. Otherwise, the
+    next deployment installs the backend again.
 
     By default, the command processes every node that responds or is listed in Nailgun. Nodes in other environments are
     skipped.

@@ -59,8 +59,9 @@ def keystone() -> None:
 def register(session: Session, *, interfaces: tuple[str, ...], password_file: Path | None, **options: Any) -> None:
     """Create the service, its endpoints and a user.
 
-    Creates a service of type "config" with its endpoints and, with --user, a user with a role. Existing resources are
-    reused. Requires a cloud administrator's credentials in OS_* variables, clouds.yaml or the settings file.
+    Creates a Keystone service of type "config" and its endpoints. With --user, also creates that user and assigns it a
+    role. Existing resources are reused. Requires a cloud administrator's credentials in OS_* variables, clouds.yaml or
+    the settings file.
     """
     registration = Registration(
         interfaces=tuple(dict.fromkeys(interfaces)) or INTERFACES,

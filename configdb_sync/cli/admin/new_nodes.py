@@ -18,8 +18,9 @@ def finish_nodes(env: Environment) -> None:
     The plugin runs this command in the background at the end of each deployment. On newly installed nodes other than
     controllers, the command restarts the services and checks their health.
 
-    Other nodes are checked only if Fuel applied a change to them that `configdb-sync deploy` has not verified. If a
-    daemon is down on such a node, the change is blocked.
+    An existing node is checked only if Fuel deployed an override change to it before `configdb-sync deploy` had
+    verified the change. If a daemon is down on such a node, the change is blocked so that it is not deployed to more
+    nodes.
     """
     if node_ids := env.finish_new_nodes():
         time = format_time(env.session.clock.now())

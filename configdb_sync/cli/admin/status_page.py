@@ -25,9 +25,10 @@ from configdb_sync.operations.services.presets import STATUS_PAGE
 def status_page(*, listen: str | None, disable: bool) -> ExitCode:
     """Enable the status page and drift checks on a Fuel master.
 
-    Serves the status page to Fuel users, using the Fuel UI's TLS certificate, and adds a link to each environment's
-    dashboard. Also runs `configdb-sync watch` every 15 minutes to check for drift. Options in the "services" section of
-    the settings file take precedence.
+    Serves the status page to Fuel users with the Fuel UI's TLS certificate. Each environment's dashboard in the Fuel UI
+    then links to the page. The master also runs `configdb-sync watch` every 15 minutes to check for drift. If the
+    "services" section of the settings file also configures these services, those settings take precedence over this
+    command's options.
     """
     if disable and listen is not None:
         raise click.UsageError("--listen cannot be combined with --disable.")

@@ -34,7 +34,10 @@ def format_levels(levels: Levels) -> str:
 
 
 def read_recorded_levels(document: Document) -> Levels | None:
-    """Return the level templates that ``with_recorded_levels`` stored in a document, or None if missing or invalid."""
+    """Return the level templates that ``with_recorded_levels`` stored in a document.
+
+    Returns None if the templates are missing or invalid.
+    """
     try:
         levels: Levels = msgspec.convert(document.get(_LEVELS_KEY), Levels)
     except ValueError:
@@ -49,7 +52,10 @@ def read_recorded_levels(document: Document) -> Levels | None:
 
 
 def with_recorded_levels(document: Document, levels: Levels) -> dict[str, Json]:
-    """Return a copy of the environment's bookkeeping document with the level templates added."""
+    """Return a copy of ``document`` with the level templates added.
+
+    ``document`` is the environment's document in the internal ``bookkeeping`` data source.
+    """
     return {**document, _LEVELS_KEY: [list(level) for level in levels]}
 
 
@@ -72,7 +78,7 @@ class Addresses:
                 ) from None
 
     def starts_with(self, levels: Levels) -> bool:
-        """Return whether ``levels`` is a prefix of these levels. Equivalent templates count as equal."""
+        """Return whether this hierarchy starts with ``levels``. Templates are compared in their parsed form."""
         return _parse_templates(levels) == self._templates[: len(levels)]
 
     @cached_property
@@ -87,7 +93,10 @@ class Addresses:
 
     @property
     def is_keyed_by_id(self) -> bool:
-        """Whether a node's level value depends only on its ID, which guarantees that no two nodes share a level."""
+        """Whether the node ID alone determines a node's level value, such as ``2`` in ``nodes=2``.
+
+        If so, two nodes can never share a level.
+        """
         return self.get_level_value("1", None) != self.get_level_value("2", None)
 
     @property
@@ -135,7 +144,7 @@ class Addresses:
         return level_value
 
     def matches_node_template(self, level_value: str) -> bool:
-        """Return whether expanding the node level's template for some node could produce ``level_value``."""
+        """Return whether ``level_value`` fits the template of the node level, and could therefore identify a node."""
         _, template = self._templates[-1]
         is_single_fact = template.parts[::2] == ("", "")  # the parts alternate between literal text and fact names
         default_pattern = _NON_NUMERIC_PATTERN if is_single_fact else ".+"

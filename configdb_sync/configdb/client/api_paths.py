@@ -37,7 +37,10 @@ def quote_segment(text: str, label: str) -> str:
 
 
 def build_level_path(levels: LevelPath) -> str:
-    """Return ``nodes/46/`` for ``(("nodes", "46"),)``, or an empty string for the root. See ``quote_segment``."""
+    """Format levels as part of a URL path, encoding each segment with ``quote_segment``.
+
+    For example, ``(("nodes", "46"),)`` becomes ``nodes/46/``. The root level becomes an empty string.
+    """
     return "".join(
         f"{quote_segment(name, 'the level')}/{quote_segment(value, f'the value of level {name}:')}/"
         for name, value in levels
@@ -59,8 +62,8 @@ def build_document_path(env_id: int, levels: LevelPath, definition_id: int, kind
 def resolve_redirect(path: str, location: str) -> str | None:
     """Return the target path of an HTTP 308 redirect from tuning-box 0.1.0, or None if the redirect is unexpected.
 
-    tuning-box 0.1.0 redirects from a data source's name to its ID. The environment, levels and document kind must
-    remain the same.
+    tuning-box 0.1.0 redirects from a data source's name to its ID. A redirect to a different environment, level or
+    document kind is unexpected.
 
     ``path`` and the result are relative to the base URL, and the query string is preserved. The scheme, host and path
     prefix in ``location`` are ignored, because the server may report them incorrectly.

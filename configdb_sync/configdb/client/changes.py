@@ -71,7 +71,10 @@ def resolve_address_in(
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
-    """Sort ``levels`` outermost first. Raises ``SettingsError`` if they are not a prefix of the hierarchy."""
+    """Sort ``levels`` in hierarchy order, from the root down.
+
+    Raises ``SettingsError`` unless the environment's hierarchy starts with the sorted levels.
+    """
     values_by_level = dict(levels)
     expected_names = environment.levels[: len(values_by_level)]
     # tuning-box 0.1.0 lists its levels in any order, so the given order has to be trusted.

@@ -88,7 +88,10 @@ class ConfigDBClient:
         return self._connection.get_capabilities()
 
     def probe_capabilities(self) -> Capabilities:
-        """Query the server's capabilities without using the cached result, so that an outage raises an error."""
+        """Query the server's capabilities, bypassing the cache.
+
+        Unlike ``get_capabilities``, this method always raises an error if the server is down.
+        """
         return self._connection.probe_capabilities()
 
     # Components, definitions and environments
@@ -141,8 +144,9 @@ class ConfigDBClient:
     ) -> dict[str, Definition]:
         """Return an environment's data source definitions by name.
 
-        On tuning-box 0.1.0, data sources that were added later are in components that are not attached to the
-        environment. The first call after the server is upgraded attaches these components (F8).
+        tuning-box 0.1.0 cannot modify an existing environment, so data sources that are added later are stored in
+        separate, unattached components. Once the server has been upgraded, this method attaches those components to the
+        environment (F8).
 
         Args:
             components: The result of ``list_components``, if it is available. Passing it saves a request.
@@ -239,7 +243,7 @@ class ConfigDBClient:
         return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
 
     def list_fuel_environment_ids(self) -> set[int]:
-        """Return the IDs of the ConfigDB environments that represent Fuel environments, which are numbered from 1."""
+        """Return the IDs of the environments that represent Fuel environments. Fuel's IDs start at 1."""
         return {environment.id for environment in self.list_environments() if environment.id > 0}
 
     def get_environment(self, env_id: int) -> StoredEnvironment | None:
@@ -290,7 +294,9 @@ class ConfigDBClient:
         return self._patch_environment(environment.id, build_patch, action)
 
     def extend_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> StoredEnvironment:
-        """Extend an environment's hierarchy to ``level_names`` and return it. Requires ``supports_updates``.
+        """Extend an environment's hierarchy to ``level_names`` and return the updated environment.
+
+        Requires the ``supports_updates`` capability.
 
         Raises ``ConflictError`` unless ``level_names`` starts with the existing levels, because removing a level would
         delete its documents.
@@ -400,7 +406,10 @@ class ConfigDBClient:
         )
 
     def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
-        """Return the digests of all documents at a level by definition ID, or None if the server cannot list them."""
+        """Return the digests of all documents at a level, keyed by definition ID.
+
+        Returns None if the server cannot list digests.
+        """
         if not self.get_capabilities().supports_etags:
             return None
         path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"

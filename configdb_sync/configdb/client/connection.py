@@ -67,7 +67,10 @@ class ServerConnection:
             return self._capabilities
 
     def probe_capabilities(self) -> Capabilities:
-        """Query the server's capabilities without using the cached result, so that an outage raises an error."""
+        """Query the server's capabilities, bypassing the cache.
+
+        Unlike ``get_capabilities``, this method always raises an error if the server is down.
+        """
         capabilities = self._detect_capabilities()
         if not capabilities.supports_updates:
             # tuning-box 0.1.0 is detected by a missing route. Unrelated web servers lack the route too, so confirm that
@@ -100,7 +103,10 @@ class ServerConnection:
             )
 
     def call(self, call: ApiCall) -> HttpResponse:
-        """Send a request (see ``ApiSession.call``), and remember if the response identifies the embedded server."""
+        """Send a request with ``ApiSession.call``.
+
+        If the response shows that the server is the embedded ConfigDB server, the connection remembers this.
+        """
         response = self._session.call(call)
         if _is_embedded_server(response):
             self._capabilities = EMBEDDED
@@ -114,7 +120,7 @@ class ServerConnection:
         return self._convert_response(call, self.call(call), response_type)
 
     def get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
-        """GET a document, parse it with ``loads`` and return it with its ETag, if it has one."""
+        """GET a document and parse it with ``loads``. Return the document and its ETag, if any."""
         call = ApiCall("GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=True)
         response = self.call(call)
         document = self._session.parse_response(call, response, parse_document, loads)
@@ -207,8 +213,9 @@ class SerializingTransport:
     """A thread-safe transport that sends one request at a time, to protect tuning-box (U6, R1).
 
     tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, concurrent requests create duplicate
-    rows, which permanently break a level. On SQLite, they fail with "database is locked", even for different nodes.
-    Concurrent requests are therefore allowed only after a response identifies the server as the embedded server.
+    rows, which permanently break a level. On SQLite, concurrent requests fail with "database is locked", even for
+    different nodes. Concurrent requests are therefore allowed only after a response identifies the server as the
+    embedded server.
 
     A queued request keeps waiting as long as the server responds to other requests, so that a long queue does not fail
     a deployment stage (F8). If the server sends no response for ``timeout`` seconds, the queued request fails. This

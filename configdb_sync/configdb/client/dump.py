@@ -1,6 +1,7 @@
 """Export an environment from ConfigDB to a dump, and import it again.
 
-A dump is a private directory with a manifest, ``environment.json``, and one file for each data source at each level.
+A dump is a private directory that contains a manifest (``environment.json``) and one file for each data source at each
+level.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ class DumpEntry(msgspec.Struct, frozen=True):
 
     @property
     def document_count(self) -> int:
-        """The number of non-empty documents among the values and the overrides."""
+        """The number of non-empty documents in this entry (0 to 2). The values and the overrides count as one each."""
         return bool(self.values) + bool(self.overrides)
 
     def __repr__(self) -> str:
@@ -242,7 +243,10 @@ class EnvironmentImport:
 
 
 def renumber_manifest(manifest: Manifest, new_env_id: int) -> Manifest:
-    """Return the manifest for another environment ID, renaming the components whose names end with the old ID."""
+    """Return a copy of the manifest with a new environment ID.
+
+    Components whose names end with the old ID are renamed to match.
+    """
     components = tuple(
         DumpComponent(re.sub(rf"/{manifest.env}\Z", f"/{new_env_id}", component.name), component.data_sources)
         for component in manifest.components

@@ -19,7 +19,7 @@ _MAX_INDEX_DIGITS = 9
 
 
 class NoSuchKeyError(SettingsError):
-    """The key does not exist, or one of its parents is not a container."""
+    """The key does not exist, or one of its parents is neither a mapping nor a list."""
 
 
 class NotOverriddenError(SettingsError):
@@ -51,9 +51,9 @@ def has_key(document: Document, path: KeyPath) -> bool:
 def set_value(document: Document, base: Document, path: KeyPath, value: Json) -> dict[str, Json]:
     """Return a copy of ``document`` with ``value`` at ``path``.
 
-    ``base`` is the effective data. If ``document`` lacks the top-level key, the block is first copied from ``base``, so
-    that its other nested keys are preserved. Missing mappings are created, but list indexes must exist. Raises
-    ``NoSuchKeyError`` if a parent is a scalar.
+    ``base`` is the effective data. If ``document`` lacks the top-level key, that key's whole value is first copied from
+    ``base``, so that the other keys nested in it are preserved. Missing mappings are created, but list indexes must
+    exist. Raises ``NoSuchKeyError`` if a parent is a scalar.
     """
     top_key, subpath = path[0], path[1:]
     if not subpath:

@@ -25,7 +25,7 @@ def list_merged_levels(levels: LevelPath) -> list[LevelPath]:
 def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
     """Merge ``(values, overrides)`` pairs, root first, into one document.
 
-    The mappings may hold JSON values, or their digests if only equality matters.
+    The mappings normally contain JSON values. A caller that only compares results can pass the values' digests instead.
     """
     merged: dict[str, Value] = {}
     for values, overrides in levels:

@@ -58,7 +58,7 @@ class StoredEnvironment:
         return component.id in self.components or self.has_extra_component(component)
 
     def has_extra_component(self, component: Component) -> bool:
-        """Return whether a component's name shows that it holds a data source added to this environment later.
+        """Return whether a component holds a data source that was added after this environment was created.
 
         tuning-box 0.1.0 cannot modify environments or components, but it lets an environment store documents for any
         component's data sources. On that server, each data source that is added later is placed in a separate
@@ -82,7 +82,7 @@ class EnvironmentBody(msgspec.Struct, frozen=True):
 
 
 class HierarchyLevel(msgspec.Struct, frozen=True):
-    """A hierarchy level with the values that it has in one environment."""
+    """A hierarchy level and its values in one environment, such as ``nodes`` and the node IDs."""
 
     values: tuple[str, ...]
 
@@ -194,7 +194,7 @@ class DocumentEdit:
 
     @property
     def changed_keys(self) -> list[KeyPath]:
-        """The deepest keys that changed."""
+        """The full paths of the changed keys, such as ``rabbit.user`` rather than just ``rabbit``."""
         return list(find_changed_paths(self.before, self.after))
 
 

@@ -83,7 +83,7 @@ _TYPE_HINTS = {
 def parse_value(text: str, type_name: str, label: str = "the value") -> Json:
     """Parse ``text`` as ``type_name``, which is one of ``TYPES``.
 
-    Raises a ``SettingsError`` that refers to the input by ``label`` and does not show it.
+    Raises ``SettingsError`` if the text is invalid. The message contains ``label`` instead of the text itself.
     """
     try:
         return _PARSERS[type_name](text)

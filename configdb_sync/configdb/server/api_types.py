@@ -230,8 +230,8 @@ class RevisionResponse(Struct):
     Attributes:
         writes: The total number of writes to the environment's documents.
         last_write: The ID of the most recent write.
-        own_writes: The number of writes by the run in the ``run`` query parameter, counted after the write ID in the
-            ``since`` parameter.
+        own_writes: The number of writes that one sync run made after a given write. The ``run`` query parameter
+            identifies the run, and ``since`` identifies the write.
         definitions: The revision of each resource definition that has been written to, keyed by definition ID.
     """
 

@@ -100,9 +100,10 @@ class ConfigDBApplication:
         return response(environ, start_response)
 
     def with_hooks(self, create_hooks: Callable[[ConfigDBApplication], SyncHooks]) -> ConfigDBApplication:
-        """Return a copy of the application that runs the sync hooks for requests from third-party clients.
+        """Return a copy of the application that calls ``SyncHooks`` when it handles third-party requests.
 
-        ``create_hooks`` receives another copy without access control, which the hooks use for their own requests.
+        ``create_hooks`` receives a second copy of the application, in which access control is disabled. The hooks send
+        their own requests to that copy.
         """
         unrestricted = replace(self, access=OpenAccess(), policy=None, behind_proxy=False, in_process=True)
         return replace(self, hooks=create_hooks(unrestricted))
@@ -222,7 +223,10 @@ def create_app(
 
 @dataclass(frozen=True)
 class ServerSettings:
-    """The settings of a server process. Each worker calls the ``access`` and ``policy`` factories."""
+    """The settings of a server process.
+
+    ``access`` and ``policy`` are factory functions, which are called in each worker.
+    """
 
     listen: ListenAddress
     transport: TransportOptions

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 def authorize(
     policy: Policy, caller: Caller, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
 ) -> ConfigDBRequest:
-    """Authorize a request, and return it restricted to the environments that the caller may see.
+    """Authorize a request. The returned request is limited to the environments that the caller may see.
 
     ``arguments`` are the URL arguments for the route's handler. Raises ``HTTPError`` 403 if access is denied.
     """

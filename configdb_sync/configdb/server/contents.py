@@ -4,8 +4,8 @@ A document is split into *members*: one ``"key":value`` string for each top-leve
 version contains one line per member. Large members are usually identical across nodes and versions, so they are stored
 only once, as shared *blocks*. For these members, the line contains only the hash of the block.
 
-The digest of each key's value is stored next to the body. The digests are enough to compute the ETag of merged data and
-the effect of an override without loading any document.
+The digest of each key's value is stored next to the body. With these digests, the server does not need to load any
+document to compute the ETag of merged data or to determine the effect of an override.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class Member:
 
     @property
     def is_block(self) -> bool:
-        """Whether the member is large enough to be stored as a shared block, separately from its document."""
+        """Whether this key's text is large enough to be stored separately, as a block that documents can share."""
         return len(self.text) >= MIN_BLOCK_CHARS
 
     @cached_property
@@ -84,7 +84,7 @@ class Member:
 
 @dataclass(frozen=True)
 class DocumentContent:
-    """A validated document. ``members`` are in the client's key order."""
+    """A validated document. ``members`` holds its top-level keys, in the order in which the client sent them."""
 
     members: Mapping[str, Member] = field(default_factory=dict, repr=False)
 
@@ -104,9 +104,10 @@ class DocumentContent:
 
 
 class ContentReader:
-    """A thread-safe parser for request bodies that reuses its results across similar documents.
+    """A thread-safe parser for request bodies. It saves work when consecutive documents are similar.
 
-    A top-level value is not parsed again if it also appeared in the previous document of the same series.
+    The caller groups similar documents into a *series*, such as the values of one data source. A top-level value is not
+    parsed again if it also appeared in the previous document of the series.
     """
 
     def __init__(self) -> None:
@@ -192,7 +193,11 @@ def pack_content(content: DocumentContent) -> dict[str, Any]:
 
 
 def unpack_body(body: bytes) -> list[str]:
-    """Return the lines of a version's ``body``: the text of each member, or its ``text_hash`` if it is a block."""
+    """Return the lines of a document version's ``body`` column, one for each top-level key.
+
+    A line contains the ``"key":value`` text. If that text is stored separately as a block, the line contains only its
+    hash.
+    """
     return decompress(body).decode("ascii").split("\n")[:-1]
 
 

@@ -163,9 +163,10 @@ def locate_document(connection: Connection, environment_id: int, path: DocumentP
 
 
 def lock_document(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[DocumentLocation, Row[Any]]:
-    """Resolve a path like ``locate_document``, and lock and return the document's row in the same statement.
+    """Resolve a path as ``locate_document`` does, and also return the document's database row.
 
-    The row has the columns ``id``, ``version``, ``digest`` and ``version_id``, all None if nothing is stored yet.
+    A single SQL statement resolves the path and locks the row. The row has the columns ``id``, ``version``, ``digest``
+    and ``version_id``. They are all None if nothing is stored yet.
     """
     return _resolve_path(connection, environment_id, path, path.kind)
 

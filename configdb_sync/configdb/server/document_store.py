@@ -1,6 +1,7 @@
 """Reads and writes stored documents within the caller's transaction.
 
-A *chain* is the list of levels from the root down to a given level, or the documents stored along it.
+A *chain* is the list of levels from the root down to a given level. The term is also used for the documents at those
+levels.
 """
 
 from __future__ import annotations
@@ -133,7 +134,10 @@ def _read_pairs(
 
 
 def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPair]) -> str:
-    """Return the digest of the data that results from merging ``chain``, root first, without loading any body."""
+    """Return the digest of the effective data without loading the documents' contents.
+
+    ``chain`` contains the values and overrides of each level, from the root down.
+    """
     documents = list_nonempty_documents(chain)
     key_digests = (
         read_key_digests(connection, (document.version_id for document in documents)) if len(documents) > 1 else {}
@@ -142,7 +146,7 @@ def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPai
 
 
 def list_nonempty_documents(chain: Iterable[DocumentPair]) -> list[StoredDocument]:
-    """Return the non-empty values and overrides of a chain, in merge order."""
+    """Return the non-empty values and overrides of the levels in ``chain``, in merge order."""
     return [document for pair in chain for document in (pair.values, pair.overrides) if not document.is_empty]
 
 
@@ -155,7 +159,10 @@ def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[int 
 
 
 def read_key_digests(connection: Connection, version_ids: Iterable[int | None]) -> dict[int | None, dict[str, str]]:
-    """Return the digests of top-level keys, by version ID and key. The ID None maps to an empty dict."""
+    """Return the digests of top-level values as ``{version ID: {key: digest}}``.
+
+    The version ID None stands for a document that was never written, and maps to an empty dict.
+    """
     unique_ids = sorted({version_id for version_id in version_ids if version_id is not None})
     digests_by_id: dict[int | None, dict[str, str]] = {None: {}}
     for start in range(0, len(unique_ids), _DIGEST_BATCH_SIZE):

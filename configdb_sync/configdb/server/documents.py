@@ -301,7 +301,7 @@ def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: Se
 
 
 def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath = ()) -> ApiResponse:
-    """Return the ETags of all data sources at one level, by definition ID, without loading any body."""
+    """Return the ETags of all data sources at one level, by definition ID, without loading the documents."""
 
     def compute_etags(connection: Connection) -> dict[str, ETagsResponse]:
         check_levels(connection, environment_id, levels)

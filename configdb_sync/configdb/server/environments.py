@@ -67,8 +67,8 @@ def show_environment(request: ConfigDBRequest, environment_id: int) -> ApiRespon
 def update_environment(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     """Replace an environment's components, its levels, or both.
 
-    Removing a component only hides its documents until it is added again. Removing a level deletes its documents.
-    Levels may be reordered.
+    If a component is removed, its documents are hidden but kept, and they reappear if the component is added again.
+    Removing a level deletes its documents. Levels may be reordered.
     """
     with request.prefer_not_found(lambda connection: get_environment(connection, environment_id)):
         body = convert_body(request.read_json(), EnvironmentUpdate)

@@ -1,7 +1,9 @@
 """The ``set``, ``delete`` and ``get`` operations on key paths within a JSON value.
 
-As in tuning-box, parents must exist, and list indexes may be integers or numeric strings and may be negative. Unlike
-tuning-box, a non-numeric list index is reported as a ``KeyPathError`` like every other mistake in a path.
+As in tuning-box, the parents of a key must exist. A list index is an integer or a numeric string, and may be negative.
+
+Every invalid path raises ``KeyPathError``. This includes a non-numeric list index, which tuning-box handles
+differently.
 """
 
 from __future__ import annotations
@@ -21,7 +23,9 @@ _LIST_INDEX = re.compile(r"-?[0-9]{1,19}")
 
 
 def set_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
-    """Return a copy of the document with keys set. The last item of each path is the value: ``["a", "b", VALUE]``.
+    """Return a copy of the document in which the given keys have new values.
+
+    The last item of each path is the value. For example, ``["a", "b", 1]`` sets ``a.b`` to 1.
 
     Only the last key may be new. Raises ``KeyPathError`` if a parent is missing or is a scalar.
     """

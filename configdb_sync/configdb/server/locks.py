@@ -13,8 +13,8 @@ components or definitions, or creates an environment    exclusive
 ======================================================  =========  ===========
 
 A document is therefore written entirely before or entirely after a structural change. SQLite does not need these locks,
-because it allows only one writer at a time. All writes go through the functions in this module, and their callbacks
-must be safe to retry from the start.
+because it allows only one writer at a time. All writes go through the functions in this module. A callback that is
+passed to these functions must be safe to run again from the start.
 """
 
 from __future__ import annotations

@@ -65,7 +65,10 @@ class ServerLimits:
 
 @dataclass(frozen=True)
 class Authorship:
-    """The history metadata of a change. ``time`` is in microseconds since the Unix epoch."""
+    """The metadata that the history records for a change, such as its author.
+
+    ``time`` is in microseconds since the Unix epoch.
+    """
 
     author: str
     run: str | None
@@ -152,9 +155,10 @@ class ConfigDBRequest:
 
     @contextlib.contextmanager
     def prefer_not_found(self, check_exists: Callable[[Connection], object]) -> Iterator[None]:
-        """Report a missing object (404) in preference to an invalid request body, as tuning-box does.
+        """Report 404 if a request both refers to a missing object and has an invalid body, as tuning-box does.
 
-        If the ``with`` block raises a request error, ``check_exists`` is called first and may raise its own error.
+        If the ``with`` block raises a request error, ``check_exists`` is called. If the object is missing, the error
+        from ``check_exists`` replaces the original error.
         """
         try:
             yield

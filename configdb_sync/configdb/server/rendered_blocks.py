@@ -1,4 +1,7 @@
-"""Hide the blocks that configdb-sync renders into a node's overrides from third-party clients (U32).
+"""Prevent third-party clients from seeing the overrides that are generated from rules (U32).
+
+configdb-sync applies rules by writing top-level keys to a node's overrides document. These keys are called *rendered
+blocks*.
 
 A third-party client reads and replaces only the raw overrides. Its PUT request therefore cannot remove a value that
 comes from a rule, or overwrite that value with an outdated copy from an earlier GET request.
@@ -31,7 +34,7 @@ _LedgerEntries = list[tuple[str, str, Annotated[str, msgspec.Meta(min_length=1)]
 
 
 def hides_rendered_blocks(request: ConfigDBRequest, path: DocumentPath) -> bool:
-    """Return whether blocks that were rendered from rules must be hidden from the client.
+    """Return whether to hide the overrides that were generated from rules.
 
     They are hidden when a third-party client accesses overrides below the environment level.
     """
@@ -41,7 +44,7 @@ def hides_rendered_blocks(request: ConfigDBRequest, path: DocumentPath) -> bool:
 def split_content(
     request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, content: DocumentContent
 ) -> tuple[DocumentContent, DocumentContent]:
-    """Split a stored document into the keys that the client may access and the hidden, rendered blocks."""
+    """Split a stored document in two: the keys visible to the client, and the hidden keys generated from rules."""
     if not content.members or not hides_rendered_blocks(request, path):
         return content, DocumentContent()
     data_source, stored_ledger = _locate_ledger(connection, environment_id, path)
@@ -59,7 +62,7 @@ def split_content(
 def release_blocks(
     request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, keys: Collection[str]
 ) -> None:
-    """Turn the rendered blocks that a client overwrites into raw overrides.
+    """Record that keys generated from rules are now raw overrides, because a client has overwritten them.
 
     The keys are removed from the node's list of rendered blocks (the ledger), so they become raw overrides even if
     their values do not change.

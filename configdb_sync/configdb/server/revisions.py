@@ -17,8 +17,8 @@ from configdb_sync.infrastructure.web.responses import ApiResponse, json_respons
 def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     """Return the environment's write counters.
 
-    If the ``since`` and ``run`` query parameters are given, the response also counts the writes that the run made after
-    the write with the ID ``since``.
+    The optional query parameters ``run`` and ``since`` take a run ID and a write ID. If they are given, the response
+    also reports how many writes that run made after that write.
     """
     since, run_id = request.args.get("since"), request.args.get("run")
     if since is not None and not re.fullmatch("[0-9]{1,18}", since):

@@ -39,7 +39,7 @@ class ConfigDBRoute:
     """Whether the handler limits its response to ``ConfigDBRequest.visible_environments``."""
 
     def select_rule(self, parameter_names: Collection[str]) -> ConfigDBRule | None:
-        """Return the policy rule for a request with these query parameters, or None if the route is open."""
+        """Return the policy rule for a request with these query parameters, or None if the route is public."""
         return next((rule for name, rule in self.query_rules.items() if name in parameter_names), self.rule)
 
 

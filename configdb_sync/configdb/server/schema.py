@@ -3,7 +3,7 @@
 Migrations create the tables, and a test checks that the result matches these definitions.
 
 One row of ``documents`` holds the values and the overrides of a data source at one level. The root level uses empty
-strings rather than NULL for the level and its value, so that the unique constraint applies to it.
+strings rather than NULL for the level and its value, because the unique constraint would not apply to rows with NULL.
 
 Document contents are stored in ``versions``. Large top-level values are stored in ``blocks`` instead, where documents
 share them (see the ``contents`` module). A block's address is the SHA-256 of its text. With encryption (U30), the

@@ -59,8 +59,8 @@ class SyncHooks(Protocol):
     ) -> AbstractContextManager[list[str]]:
         """Return a context manager to wrap around a document write.
 
-        On exit, the context manager records the change in the history and renders the affected overrides. It yields a
-        list, which contains the warnings for the client after the exit.
+        On exit, the context manager records the change in the history and renders the affected overrides. The ``with``
+        statement receives a list. On exit, any warnings for the client are added to that list.
         """
 
 

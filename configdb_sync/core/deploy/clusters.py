@@ -24,7 +24,8 @@ class ClusterKind(NamedTuple):
 
     Attributes:
         roles: The roles and tags of the members, without the ``primary-`` prefix. The first role is the cluster name.
-        replicas: A regular expression that matches the start of the health item names expected on every member.
+        replicas: A regular expression for the services that every member should run. It is matched against the start of
+            a health item's name, such as ``nova-api``.
         shared_keys: Globs for the keys and options that must change on all members at the same time.
     """
 
@@ -126,11 +127,14 @@ def list_peers(node_ids: Collection[str], members: Mapping[str, frozenset[str]])
 def find_degraded_items(
     own: HealthSample, own_roles: frozenset[str], peer: HealthSample, peer_roles: frozenset[str]
 ) -> set[str]:
-    """Return the health items that a peer could not take over while a node is being deployed.
+    """Return the services (health items) that another cluster member could not take over from a node.
+
+    ``own`` describes the node that is about to be deployed, and ``peer`` describes the other member.
 
     Items that are also broken on the node itself are ignored, because deploying the node cannot make them worse. For
-    example, a service that is down on all three controllers does not block the rollout, so it can be repaired. If the
-    service is down on nodes 1 and 2, only the deployment of node 3 is refused.
+    example, a service that is down on all three controllers does not block the rollout, which may be needed to repair
+    the service. If the service is down on nodes 1 and 2, only the deployment of node 3 is refused, because node 3 runs
+    the last working instance.
     """
     degraded = set(peer.unhealthy - own.unhealthy - own.unstable)
     # Most large clouds have a broken router or network somewhere. This does not mean that its host is unhealthy.

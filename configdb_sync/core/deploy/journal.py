@@ -30,7 +30,8 @@ class OpenBatch:
         id: The ID of the batch's transaction. None if Nailgun has not responded yet, or if the batch runs no tasks.
         is_rolling_back: Whether the batch's options are being rolled back. If so, ``batch`` contains only the nodes to
             restore.
-        has_saved_changes: Whether Fuel had saved but undeployed changes. If so, the transaction must be deleted.
+        has_saved_changes: Whether any changes were saved in Fuel but not deployed. If so, the transaction must be
+            deleted afterwards, or Fuel would treat those changes as deployed.
     """
 
     batch: Batch
@@ -98,7 +99,8 @@ class JournalEntry:
     ) -> JournalEntry:
         """Return a copy of the entry in which a rollback is finished.
 
-        Unlike ``close_batch``, this also clears the outages of other cluster members that have recovered.
+        Unlike ``close_batch``, this method also covers cluster members outside the batch: if their services have
+        recovered, the services are removed from ``stopped_services``.
         """
         unchecked = {
             node_id: rest
@@ -109,7 +111,7 @@ class JournalEntry:
         return entry.add_unrestored(open_batch.batch.select(unrestored_ids))
 
     def add_unrestored(self, batch: Batch) -> JournalEntry:
-        """Return a copy of the entry that records that the batch's options could not be restored."""
+        """Return a copy of the entry in which the batch's options are marked as not restored."""
         unrestored = {node_id: frozenset(options) for node_id, options in batch.known_options.items()}
         return replace(self, unrestored={**self.unrestored, **unrestored})
 
@@ -126,9 +128,11 @@ class RolloutJournal:
         return self.database.read(lambda connection: self._decode(connection.scalar(self._query)))
 
     def find_own_transaction(self) -> tuple[int, list[str]] | None:
-        """Return the previous transaction ID and the node IDs of an unfinished batch that runs Fuel tasks.
+        """Return the data needed to identify the Nailgun transaction of the unfinished batch.
 
-        Returns None if there is no such batch. The tracker uses this method as its ``FindBatchTransaction`` callback.
+        The result is a pair: the ID of the last transaction before the batch, and the batch's node IDs. It is None
+        unless there is an unfinished batch that runs Fuel tasks. The deployment tracker uses this method as its
+        ``FindBatchTransaction`` callback.
         """
         open_batch = self.load().open_transaction
         return (open_batch.previous_id, open_batch.batch.node_ids) if open_batch else None

@@ -35,7 +35,10 @@ class PropertyChange:
 
 
 def extract_changes(messages: Iterable[tuple[str, str]], masker: Masker) -> Iterator[PropertyChange]:
-    """Yield the masked changes in Puppet's ``(source, message)`` pairs. All other messages are dropped."""
+    """Yield the changes that Puppet's ``(source, message)`` pairs predict, with secrets masked.
+
+    Messages that do not describe a change are ignored.
+    """
     for source, message in messages:
         before, separator, after = message.removeprefix(_PREFIX).removesuffix(_SUFFIX).partition(_SEPARATOR)
         if not (message.startswith(_PREFIX) and separator):

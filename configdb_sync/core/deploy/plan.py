@@ -46,7 +46,10 @@ class BatchSize(NamedTuple):
 
 
 class Admission(Enum):
-    """Which of the blocked changes a plan includes (U39)."""
+    """Selects which blocked changes a plan includes (U39).
+
+    A change is blocked if an earlier rollout of it failed or did not finish.
+    """
 
     NONE = auto()
     UNFINISHED = auto()
@@ -88,7 +91,7 @@ class ChangedKey:
         is_removed: Whether the override was removed or has expired.
         is_pending: Whether the change still needs to be synced.
         was_read: Whether Fuel tasks have already run with this override, although no rollout has verified it.
-        was_deployed: Whether this value is the last deployed one, which means that a later change was reverted.
+        was_deployed: Whether the key is back at its last deployed value, because a later change was reverted.
         is_in_use: Whether the node is healthy and its daemons already run with the key's options.
         options: The service options that the key sets.
         dropped_options: The service options to remove from the configuration files.
@@ -108,7 +111,10 @@ class ChangedKey:
 
     @property
     def effect(self) -> tuple[object, ...]:
-        """A comparable summary of the change. A sync alters it only if the sync discovers a further change."""
+        """A tuple that identifies the change, for comparing plans.
+
+        The tuple is the same before and after a sync, unless the sync discovers a further change to the key.
+        """
         return self.path, self.digest, self.dropped_options
 
     @property
@@ -216,7 +222,8 @@ class NodeChanges:
     """All information about one node that is needed to plan a rollout.
 
     Attributes:
-        secrets: The secrets that have changed on any node and that a task on this node may read.
+        secrets: The secrets that this node's tasks may read. Only secrets that have changed on at least one node are
+            included.
         is_pending: Whether a sync may change an overridden key. This can be true even if ``keys`` is empty.
         warnings: Messages about overrides that have no effect on the node.
         changed_names: The names of the individual keys and options that change, with secrets masked. A rule on a
@@ -228,10 +235,11 @@ class NodeChanges:
         restarts: The daemons that will restart to read the options, or None if unknown.
         direct_obstacle: The reason why the changes require Fuel tasks, or None. See ``direct_or_tasks``.
         data_obstacle: The reason why even Fuel tasks may fail to write the options, or None.
-        unused_options: The changed options whose file exists on the node, but which no running daemon uses.
+        unused_options: The changed options that no running daemon uses, although their configuration file exists on the
+            node.
         idle_agents: The Neutron agents in ``restarts`` that cannot be checked because they host no router or network.
-        failures: The failed override values that apply to the node, excluding values that it already runs with.
-            ``keys`` includes them only during a retry.
+        failures: The node's override values that failed in an earlier rollout. Values that the node is already using
+            are omitted. The failed values appear in ``keys`` only during a retry.
         has_failed_value_in_files: Whether a sync is needed to remove a failed value from the Hiera files.
         values: The old and new values of ``keys``, if requested.
         missing_types: The resource types of the services that are not installed on the node.
@@ -318,8 +326,8 @@ class RolloutPlan(NoTruthValue):
         task_reasons: The reason why a node with changed service options must run Fuel tasks, by node ID.
         listed_options: Maps each multi-valued option to the ID of one node on which it is set.
         failures: The failed values that are blocked on the selected nodes (U39). Only a retry deploys them.
-        repair_ids: The planned nodes whose last deployment failed. If a failed node was selected explicitly, as during
-            a revert, all other planned nodes are included too.
+        repair_ids: The planned nodes whose last deployment failed. If the operator explicitly selected a failed node,
+            for example to revert a change, this set contains all planned nodes.
         restarts: The daemons that will restart to read changed options, by node ID (U40). Nodes that could not be
             queried are omitted.
         interruptions: Warnings about effects that cloud users may notice even if the rollout succeeds.

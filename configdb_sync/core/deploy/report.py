@@ -115,9 +115,10 @@ class TransactionResult:
         return dict(node_ids_by_task)
 
     def find_failed_tasks(self, offline_ids: Collection[str] = ()) -> dict[str, str]:
-        """Return, by node ID, the name of a task whose failure is attributed to the deployed change (U39).
+        """Map the ID of each failed node to the name of a task that failed on it (U39).
 
-        Failures on the master or on offline nodes are excluded, as are failures in a transaction that a user stopped.
+        Only failures that the deployed change may have caused are included. The master and offline nodes are therefore
+        omitted, and the result is empty for a noop run or if a user stopped the transaction.
         """
         if self.is_stopped or self.is_noop:
             return {}
@@ -230,10 +231,12 @@ class RolloutReport(NoTruthValue):
         not_checked: Possible problems that the checks do not cover.
         way_back: Instructions for reverting the change, if the rollout stopped partway.
         rolled_back_ids: The nodes whose service options were rolled back and that are healthy again (U38).
-        still_open: Messages about an unfinished batch, and about services that any rollout left down (U39).
+        still_open: Messages about unresolved problems: an unfinished batch, or services that are still down after this
+            rollout or an earlier one (U39).
         has_started: Whether any node was processed, even if only to finish an earlier rollout.
         failures: The values that failed in this rollout, including unsuccessful retries (U39).
-        unfinished_keys: The keys whose changes did not fail, but remain blocked until a rollout succeeds (U39).
+        unfinished_keys: The keys that remain blocked until a rollout succeeds, but that can be deployed without
+            ``--retry`` (U39).
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"

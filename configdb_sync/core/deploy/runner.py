@@ -3,8 +3,9 @@
 A rollout finishes any interrupted batch, builds a plan and asks for confirmation. It then syncs, runs and checks each
 batch in turn. A batch either runs Fuel tasks (``task_batches``) or only writes service options (``direct_batches``).
 
-The change is blocked before the first batch, and then unblocked batch by batch (``admission``). The journal records
-only the current batch. After an interruption, a new plan determines the remaining work.
+Before the first batch, the change is blocked so that no node can receive it early. It is unblocked on each node when
+that node's batch starts (see ``admission``). The rollout journal records only the current batch. After an interruption,
+a new plan determines the remaining work.
 """
 
 from __future__ import annotations

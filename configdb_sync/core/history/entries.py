@@ -25,8 +25,8 @@ class ChangeEntry:
 
     Attributes:
         change: The change, excluding the rules in ``taken_over``.
-        taken_over: The previous versions of rules for which only the manager (the overrides file that owns the rule)
-            changed.
+        taken_over: The previous versions of rules that changed only their owner. A rule's owner (``manager``) is the
+            overrides file that declares it.
     """
 
     environment_id: int
@@ -50,7 +50,10 @@ Entry: TypeAlias = StoredRun | ChangeEntry
 
 @dataclass(frozen=True)
 class Log(NoTruthValue):
-    """Sync runs and changes, newest first. If changes could not be read, ``errors`` contains the reasons."""
+    """A list of history entries (sync runs and override changes), newest first.
+
+    If the changes could not be read, ``errors`` contains the reasons.
+    """
 
     _truth_hint = "`entries`"
 
@@ -60,11 +63,12 @@ class Log(NoTruthValue):
 
 @dataclass(frozen=True)
 class RunDetails:
-    """A sync run and its results on each node.
+    """The details of one sync, including its result on each node.
 
     Attributes:
         report: The run's report under the keys ``json``, ``text`` and ``markdown``, or None if no report is stored.
-        errors: Errors from reading the change history. If there are any, this run may not be the newest entry.
+        errors: Errors from reading the change history. If there are any, a change that is newer than this sync may have
+            been missed.
     """
 
     run: StoredRun

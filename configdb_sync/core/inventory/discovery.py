@@ -1,4 +1,7 @@
-"""Resolve node names and roles by reading the nodes' files, which also works before the first sync (U25)."""
+"""Resolve node names and roles by reading the nodes' files (U25).
+
+This works even before the first sync.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ def select_in_source(
     known_nodes: Iterable[Node] = (),
     expected_ids: Iterable[str] = (),
 ) -> tuple[str, ...]:
-    """Return the IDs of the environment's nodes that have any of the names or roles, according to their files.
+    """Read the nodes' files, and return the IDs of the environment's nodes that match any of the names or roles.
 
     Args:
         known_nodes: Fallback descriptions for the nodes whose files cannot be read.

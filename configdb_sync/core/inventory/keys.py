@@ -1,4 +1,4 @@
-"""Parse key paths, and get or replace the values at them."""
+"""Parse key paths, and use them to read or replace nested values."""
 
 from __future__ import annotations
 
@@ -116,9 +116,9 @@ def guess_option_key(path: KeyPath) -> str | None:
 def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
     """Return up to five keys that resemble ``path``, the closest first (U25).
 
-    Suggestions include keys with one similarly spelled segment, and keys or service options with the same name in
-    another block. If ``path`` looks like a mistyped service option and its parent key does not exist, that option is
-    suggested first.
+    A key is suggested if one of its segments is spelled slightly differently, or if it has the same name under another
+    top-level key. Service options with the same name are suggested too. If ``path`` looks like a mistyped service
+    option and its parent key does not exist, that option is suggested first.
 
     >>> suggest_keys([{"debug": False, "verbose": True}], ("degub",))
     ['debug']

@@ -40,7 +40,7 @@ class Node:
 
     @classmethod
     def from_facts(cls, facts: NodeFacts, levels: LevelPath = ()) -> Node:
-        """Create a node from the contents of its base files."""
+        """Create a node from the data in its base files, such as ``astute.yaml``."""
         role_list, name = facts.scope.get("roles"), facts.scope.get("user_node_name")
         role_candidates = [*(role_list if isinstance(role_list, list) else []), facts.scope.get("role")]
         roles = tuple(dict.fromkeys(role for role in role_candidates if isinstance(role, str) and role))
@@ -48,7 +48,11 @@ class Node:
 
     @property
     def aliases(self) -> tuple[str, ...]:
-        """Every name of the node: ID, ``node-<ID>``, FQDN, host name, UI name and level value."""
+        """All names that identify the node.
+
+        These are its ID, ``node-<ID>``, its FQDN, its host name, its name in the Fuel UI, and the last segment of its
+        ConfigDB level path.
+        """
         hostname = self.fqdn and self.fqdn.partition(".")[0]
         level_value = get_innermost_value(self.levels) if self.levels else None
         names = (self.id, f"node-{self.id}", self.fqdn, hostname, self.name, level_value)
@@ -213,10 +217,12 @@ class Inventory:
         return list(dict.fromkeys(selected_nodes) or self.nodes)
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
-        """Resolve the node name in a level path such as ``(("nodes", "<FQDN>"),)``, and add omitted outer levels.
+        """Return the full ConfigDB level path for a path that a user specified, such as ``(("nodes", "<FQDN>"),)``.
 
-        If ``allow_new`` is true, the path may refer to a node that has not been synced yet. Raises ``SettingsError`` if
-        the node is unknown, or does not belong to an outer level that the path specifies.
+        The node name is resolved, and any omitted parent levels are added. If ``allow_new`` is true, the path may refer
+        to a node that has not been synced yet.
+
+        Raises ``SettingsError`` if the node is unknown, or if the path specifies the wrong parent level for the node.
         """
         name = dict(levels).get(self.addresses.node_level)
         if name is None:

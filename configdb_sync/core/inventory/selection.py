@@ -38,7 +38,7 @@ class Selection(NamedTuple):
 
     @property
     def selects_all_nodes(self) -> bool:
-        """Whether there are neither names nor roles, which selects all nodes."""
+        """Whether all nodes are selected, because no names or roles were given."""
         return not self.names and not self.roles
 
 

@@ -41,7 +41,8 @@ def load_inventory(
 
     Args:
         levels, data_sources: Fallback settings, used if no sync has recorded them.
-        fqdns: The FQDNs that this master has seen, by node ID, for a server that cannot list its nodes.
+        fqdns: The FQDNs that this master has seen, by node ID. They are used if the ConfigDB server cannot list its
+            nodes.
 
     Raises ``UnknownNameError`` if the environment does not exist, and ``ConfigDBError``.
     """
@@ -82,7 +83,7 @@ def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) 
 def add_to_index(
     bookkeeping: Document, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
 ) -> dict[str, Json]:
-    """Return a copy of the environment's bookkeeping document with the nodes added to or updated in its index.
+    """Add or update nodes in the node index, and return the updated copy of the ``bookkeeping`` document.
 
     Indexed nodes that are not in ``existing_ids`` are marked as missing. If ``existing_ids`` is None, the other nodes
     keep their current status.
@@ -114,7 +115,7 @@ def _merge_nodes_into_index(index: _Index, nodes: Collection[Node], existing_ids
 
 
 def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:
-    """Remove nodes from the index in the environment's bookkeeping at ``address``. Raises ``ConfigDBError``."""
+    """Remove nodes from the node index, which is stored in the document at ``address``. Raises ``ConfigDBError``."""
 
     def remove_nodes(bookkeeping: dict[str, Json]) -> dict[str, Json]:
         index = _parse_index(bookkeeping)

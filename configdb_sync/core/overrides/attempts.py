@@ -84,7 +84,10 @@ class AttemptEditor:
     iter_raw_versions: Callable[[RawAddress], Iterable[Json]] = lambda _: ()
 
     def update(self) -> RuleSet:
-        """Update the attempts after an override edit, which may correct, revert or repeat an attempted value."""
+        """Update the recorded rollout attempts after the user has edited the overrides.
+
+        The edit may have corrected or removed a blocked value, or set a failed value again.
+        """
         return self._assess(self._finder.record(self.after.attempts, {})).release()
 
     def begin(self, rollout_id: str, keys: KeyDigests, first_ids: Collection[str], *, is_retry: bool) -> RuleSet:
@@ -131,8 +134,8 @@ class AttemptEditor:
         Args:
             failure: The details of the failure, including the failed nodes.
             withdrawn_ids: The nodes that have not passed their checks. The change is blocked on these nodes again.
-            preexisting: The keys that were already in the failed nodes' files before the rollout. If the batch deployed
-                no other change, all of these keys are blocked.
+            preexisting: The overridden keys that were already in the failed nodes' files before the rollout. If the
+                batch deployed nothing else, the failure is attributed to these keys, and they are all blocked.
             unverified: The preexisting keys that no rollout has checked. They are blocked with the rest of the change.
         """
         started = [entry for entry in self.after.attempts if set(entry.started_ids).intersection(failure.node_ids)]
@@ -155,11 +158,13 @@ class AttemptEditor:
         return self._finder.record(attempts, previous, revoked_keys={key for _, key in previous})
 
     def block(self, failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> RuleSet:
-        """Record the failure of ``keys`` that Fuel deployed to nodes outside of a rollout (U42).
+        """Block ``keys`` that caused a failure when Fuel deployed them outside a rollout (U42).
 
-        The failed nodes return to their previous overrides, as do other nodes on which the same values are not deployed
-        yet. The nodes in ``new_ids`` were just installed and have no previous overrides, so they receive the same
-        overrides as a node that is added later.
+        The failed nodes return to their previous overrides. Other nodes do so only if the failed values are not
+        deployed on them yet.
+
+        The nodes in ``new_ids`` were just installed and have no previous overrides. They receive the overrides that any
+        node added in the future would receive.
         """
         values, previous = self._revoke(keys)
         attempts = list(self.after.attempts)
@@ -177,7 +182,7 @@ class AttemptEditor:
         open_ids: Collection[str] = (),
         unfinished_ids: Collection[str] = (),
     ) -> RuleSet:
-        """Finish the started batches.
+        """Record that the batches in progress have ended.
 
         A node keeps the change if the change is deployed there. On all other nodes, the change is blocked again.
 

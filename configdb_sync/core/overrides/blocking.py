@@ -1,11 +1,13 @@
 """Decide which overrides are blocked on a node because their rollout has not succeeded (U39).
 
-An *attempt* is the recorded change of an unfinished or failed rollout. It blocks a node if both conditions hold:
+An *attempt* records the change that an unfinished or failed rollout tried to deploy. The change is blocked on a node if
+both conditions hold:
 
 - The overrides would give the node one of the attempt's values, and the node does not use that value yet.
 - The node's batch has not started.
 
-The node then keeps its *stable overrides*, which it used before the change, for all keys of the attempt.
+For every key in the attempt, the node then keeps the overrides that it used before the change. These are called its
+*stable overrides*.
 
 ``render`` enforces the block. Syncs, the stages in Fuel deployments, ``deploy`` and ConfigDB's effective data all
 depend on ``render``, so they cannot bypass it. The ``attempts`` module maintains the attempts.
@@ -87,7 +89,10 @@ class NodeOverrides:
         return deciding
 
     def list_setters(self, value: AttemptedValue) -> list[Override]:
-        """Return the overrides that set an attempted value, or an empty list if any part of the value is not set."""
+        """Return the overrides that set ``value``, which a rollout tried to deploy.
+
+        The list is empty if the overrides set only part of the value.
+        """
         setters: list[Override] = []
         for leaf in value.leaves:
             leaf_setters = self._index_setters(leaf.key).get(leaf)
@@ -108,9 +113,10 @@ class NodeOverrides:
         return self._setters[key]
 
     def has(self, value: AttemptedValue) -> bool:
-        """Return whether these overrides contain an attempted change.
+        """Return whether these overrides include a change that a rollout tried to deploy.
 
-        If the change is the removal of a rule, the node must be in the rule's scope and the key must not be overridden.
+        If the change removed a rule, the result is true if the node is in that rule's scope and the key is no longer
+        overridden.
         """
         if value.removed_scope is None:
             return bool(self.list_setters(value))
@@ -118,7 +124,10 @@ class NodeOverrides:
         return value.removed_scope.matches(self.node) and all(override.key != value.key for override in overrides)
 
     def introduces(self, value: AttemptedValue, stable: NodeOverrides) -> bool:
-        """Return whether these overrides set a value that ``stable`` does not set, or sets in fewer data sources."""
+        """Return whether these overrides add ``value``, compared with the node's previous (``stable``) overrides.
+
+        Setting an existing value in an additional data source is also treated as adding it.
+        """
         if not self.has(value):
             return False
         new_sources, old_sources = (set(map(_get_source, side.list_setters(value))) for side in (self, stable))
@@ -240,11 +249,12 @@ def is_for_missing_service(data: NodeData, override: Rule | RawOverride) -> bool
 
 
 def find_covering_block(data: NodeData, override: RawOverride) -> JsonOrAbsent:
-    """Return a block that hides a raw override when written at the node's level, or ``ABSENT`` if impossible.
+    """Return a block (a top-level value) that cancels the effect of a raw override on one node.
 
-    A block at the node's level hides the same block at a higher level. This does not work if the raw override adds a
-    new top-level key, because a block cannot remove a key. It also does not work if the raw override is at the node's
-    level, because the block would overwrite it.
+    When the block is written at the node's level, it hides the raw override at the higher level.
+
+    Returns ``ABSENT`` in two cases. If the raw override adds a new top-level key, no block can remove that key. If the
+    raw override is itself at the node's level, writing the block would destroy it.
     """
     source, levels, key = override.address
     if levels == data.node.levels:

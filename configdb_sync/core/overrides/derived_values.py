@@ -138,7 +138,7 @@ def list_input_keys(derived_key: str) -> list[str]:
 
 
 def contains_copy(leaf: JsonOrAbsent, value: JsonOrAbsent) -> bool:
-    """Return whether the string ``leaf`` contains ``value``, for example a connection URL containing a password."""
+    """Return whether ``value`` occurs in the string ``leaf``, as a password might occur in a connection URL."""
     return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING_LENGTH and value in leaf
 
 

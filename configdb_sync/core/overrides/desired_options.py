@@ -1,4 +1,6 @@
-"""Compute the service option values that the overrides require, and find data that blocks them (U38).
+"""Compute the service option values that the overrides require (U38).
+
+This module also finds Hiera entries that prevent Puppet from applying the options.
 
 A service's configuration file is compared with the override itself, not with the data that Hiera merges from all files.
 The reason is that the merged data may contain ``ensure: absent`` for an option that a rule sets.

@@ -69,8 +69,8 @@ class ChangeRequest:
         action, reason: The action and the reason to record in the history entry.
         check: Called with the validated change before it is stored. It may raise an exception to reject the change.
         replace_damaged: Start with an empty rule set if the rules document is unreadable or missing.
-        blocks: Changes to raw documents, which are recorded so that they can be undone. ``RawEditor.write`` performs
-            and records these changes.
+        blocks: The changes to values and raw overrides, which are stored in the history so that they can be undone.
+            ``RawEditor.write`` performs and records these changes.
     """
 
     action: str
@@ -202,7 +202,9 @@ class OverrideEditor(OverrideView):
         raise _build_contention_error()
 
     def change_attempts(self, request: AttemptRequest) -> BlockedChanges:
-        """Record a rollout event, render the affected nodes, and return the changes that are blocked on them (U39).
+        """Record a rollout event, such as the start or failure of a batch (U39).
+
+        The overrides of the affected nodes are rendered again. Returns the changes that are now blocked on those nodes.
 
         A failure to render a node is only logged, because every sync renders the node again before writing its files.
 

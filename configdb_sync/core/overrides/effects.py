@@ -64,7 +64,7 @@ def compute_state(
 
 
 def compute_removal_states(rendering: Rendering, deployments: Collection[KeyDeployment]) -> dict[KeyPath, NodeState]:
-    """Return the states of a node's removed overrides, for removals that are blocked or not yet deployed."""
+    """Return the state of each override removal that is still blocked or undeployed on a node, by key."""
     key_states = compute_key_states(rendering, deployments)
     states = {key: state for key, state in key_states.items() if key not in rendering.targets}
     for value, attempt in rendering.blocked_changes.values.items():
@@ -78,9 +78,9 @@ def _build_blocked_state(attempt: Attempt) -> NodeState:
 
 
 def find_hidden_list_sources(rendering: Rendering, rule: Rule) -> set[str]:
-    """Return the data sources in which a rule replaces a list that Fuel has since changed.
+    """Return the data sources in which a rule hides a change that Fuel made to a list.
 
-    The node does not receive Fuel's change to such a list.
+    A rule replaces the entire list, so the node does not receive Fuel's later changes to that list.
     """
     return {
         source

@@ -43,8 +43,8 @@ from configdb_sync.errors import SettingsError
 def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
     """Return a proposal (a requested rule) that would recreate ``rule`` on nodes that have no overrides yet.
 
-    The proposal disables as few checks as possible, so that mistakes in later edits of the exported file are still
-    caught.
+    Flags that skip validation, such as ``new_key`` and ``change_type``, are set only where needed. Mistakes are
+    therefore still caught if someone edits the exported file later.
     """
     nodes_in_scope = [
         replace(data, raw=())
@@ -79,7 +79,10 @@ def assign_secret_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule,
 
 
 def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
-    """Return the entry for a proposal, with a reference to ``variable`` instead of the value if one is given."""
+    """Convert a proposed rule to an entry of an overrides file.
+
+    If ``variable`` is given, the entry refers to that environment variable instead of containing the value.
+    """
     rule, scope = proposal.rule, proposal.rule.scope
     value = rule.value
     if variable:

@@ -118,8 +118,8 @@ class OverridesFile:
     Attributes:
         path: The file's location. ``{file: ...}`` references are relative to the file, or to the working directory if
             the path is None.
-        spellings: The values by entry index, with their scalars exactly as written. This allows ``1.10`` to replace a
-            string without becoming ``1.1``.
+        spellings: Each entry's value with its scalars exactly as written, by entry index. YAML parses ``1.10`` as the
+            number 1.1, so the original text is needed if the value turns out to be a string.
         is_openstack_config: Whether the file is in the ``fuel openstack-config`` format. That format has no scopes, so
             the caller must supply them.
         left_out: The keys in an openstack-config file that were skipped because they are not service options.

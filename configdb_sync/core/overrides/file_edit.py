@@ -22,7 +22,7 @@ class TakeoverError(SettingsError):
 
 
 def describe_manager(rule: Rule) -> str:
-    """Return the overrides file that manages a rule, or else the rule's author, as a noun phrase."""
+    """Return a noun phrase for a rule's owner: its overrides file, or its author if no file manages it."""
     return f"the file {rule.manager!r}" if rule.manager else rule.author
 
 
@@ -49,10 +49,10 @@ class FileEdit:
     superseded: Collection[RuleID] = ()
 
     def apply(self, current: RuleSet, *, prune: bool) -> list[Rule | Proposal]:
-        """Return the rules that should exist.
+        """Return the rules that should exist after the file is applied.
 
-        Unlike ``override set``, a permanent entry leaves a temporary rule on its key in place: a pipeline that applies
-        the file every night must not cancel someone's emergency override.
+        A permanent entry in the file does not remove a temporary rule for the same key, although ``override set``
+        would. Otherwise, a pipeline that applies the file every night would cancel someone's emergency override.
         """
         dropped_ids = {proposal.rule.id for proposal in self.proposals}
         dropped_ids |= {rule.id for rule in self.find_undeclared(current) if prune or rule.id in self.superseded}
@@ -62,12 +62,12 @@ class FileEdit:
         ]
 
     def find_undeclared(self, current: RuleSet) -> tuple[Rule, ...]:
-        """Return the rules that the file manages but no longer has an entry for."""
+        """Return the rules that this file set earlier, but whose entries have since been removed from the file."""
         declared_ids = {*self.expired, *(proposal.rule.id for proposal in self.proposals)}
         return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared_ids)
 
     def find_unmanaged(self, current: RuleSet) -> tuple[Rule, ...]:
-        """Return the active rules that the file neither manages nor declares."""
+        """Return the active rules that do not belong to this file and have no entry in it."""
         declared_ids = {proposal.rule.id for proposal in self.proposals}
         return tuple(
             rule
@@ -78,8 +78,8 @@ class FileEdit:
     def is_difference(self, change: Change) -> bool:
         """Return whether a change should be reported as a difference between the file and the stored rules.
 
-        Changing a rule's manager, marking a rule as sensitive and removing an expired rule are not differences. They
-        can occur even when a file is applied immediately after it was exported.
+        Three kinds of change are ignored: transferring a rule to this file, marking a rule as sensitive, and removing
+        an expired rule. These changes can occur even when a file is applied immediately after it was exported.
         """
         added, removed = (
             {replace(rule, manager=None, sensitive=False) for rule in rules if not rule.is_expired(self.now)}
@@ -88,7 +88,10 @@ class FileEdit:
         return added != removed
 
     def find_taken_over(self, change: Change) -> tuple[Rule, ...]:
-        """Return the old versions of the rules that a change takes over from another file or the command line."""
+        """Return the previous versions of the rules whose ownership ``change`` transfers to this file.
+
+        These rules were set by another file or on the command line.
+        """
         return tuple(rule for rule in change.removed if rule.manager != self.name)
 
     def check_takeovers(self, change: Change) -> None:

@@ -1,7 +1,8 @@
-"""The ledger, which records the overrides that were rendered for a node and synced to its files.
+"""The ledger, which records how far a node's overrides have been rendered and synced.
 
-Each node has one ledger, stored in ConfigDB. It is used to distinguish rendered blocks from raw overrides, and pending
-keys from synced keys. A ledger contains only digests, never the values themselves.
+Each node has one ledger in ConfigDB. The ledger lists the blocks that configdb-sync rendered, so that they can be
+distinguished from raw overrides. It also records the values in the node's files after the last sync, which show whether
+a key is pending or synced. A ledger contains only digests, never the values themselves.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ class KeyDigest(NamedTuple):
 
 
 class HeldBackValue(NamedTuple):
-    """A value that a raw override copied from Fuel, and that Fuel has changed since."""
+    """An outdated value in a raw override. The value was copied from Fuel, but Fuel has since changed it."""
 
     data_source: str
     key: KeyPath
@@ -71,9 +72,10 @@ class CopiedValue(NamedTuple):
 
 
 class PluginCopy(NamedTuple):
-    """An overridden value from ``input_source`` that has appeared under the same key in a plugin's file.
+    """A copy of an overridden value that was found under the same key in a plugin's file.
 
-    ``is_whole_block`` is true if the entire top-level block was copied. See ``core.sync.attribute.plugin_copies``.
+    ``input_source`` is the data source of the original value. ``is_whole_block`` is true if the entire top-level block
+    was copied. See ``core.sync.attribute.plugin_copies``.
     """
 
     data_source: str
@@ -107,9 +109,9 @@ class Ledger:
     def from_document(cls, document: Document) -> Ledger:
         """Parse a stored ledger. Raises ``NewerFormatError``.
 
-        Damaged fields are ignored, and the remaining fields are kept. This cannot cause an override to be deleted. A
-        block that is missing from the ledger is treated as a raw override and left unchanged, and the rules for that
-        block are reported as blocked.
+        Damaged fields are ignored, and the remaining fields are kept. Ignoring a field never deletes an override,
+        because a block that is missing from the ledger is treated as a raw override and left unchanged. Any rules for
+        that top-level key are then reported as blocked.
         """
         formats.LEDGER.check(document)
         try:
@@ -135,9 +137,10 @@ class Ledger:
 
     @property
     def needs_rules(self) -> bool:
-        """Whether this ledger shows that a rules document must exist.
+        """Whether the node's overrides were rendered from a rules document, which must therefore exist.
 
-        Rendered blocks alone do not prove this, because inherited raw overrides are rendered even without rules.
+        A node can have rendered blocks without a rules document, because raw overrides from higher levels are rendered
+        too.
         """
         return bool(self.revision and self.blocks)
 

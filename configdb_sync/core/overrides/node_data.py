@@ -41,8 +41,8 @@ class RawOverride:
 
     Attributes:
         hidden_by: The more specific level that hides this override on the node, if any.
-        needs_rendering: Whether the override must be copied to the node's level. This is the case if a more specific
-            level has a value, which ConfigDB would otherwise prefer.
+        needs_rendering: Whether the override takes effect only if it is copied to the node's level. This is the case if
+            a more specific level has a value for the key, because ConfigDB prefers the more specific level.
     """
 
     address: RawAddress
@@ -68,13 +68,13 @@ class NodeData:
     Attributes:
         hierarchy: The data sources that every lookup reads, highest priority first.
         values: The values without overrides, for every data source that the node may have.
-        rendered: The blocks that were last rendered from rules and inherited overrides.
+        rendered: The stored blocks that the previous rendering produced.
         raw: The raw overrides at the node's level and above it.
         keys: The top-level keys that the data is restricted to, or None if the data is complete.
         gaps: Additional sources that Hiera may read. Their positions are relative to ``hierarchy``.
         missing_types: The Puppet resource types of services that are not on the node. See ``node_services``.
-        last_synced: The stored value of ``Ledger.synced``. It is set only if ``ledger.synced`` has been replaced with
-            the digests that the watcher observed.
+        last_synced: The original value of ``ledger.synced``, if that field was replaced in memory with digests from the
+            ``watch`` command. Otherwise None.
     """
 
     node: Node
@@ -92,7 +92,8 @@ class NodeData:
     def synced_digests(self) -> frozenset[KeyDigest]:
         """The digests of the overridden keys in the node's files, as recorded by the last sync (U42).
 
-        Unlike ``ledger.synced``, this excludes the watcher's observations, which can cover keys that were never synced.
+        ``ledger.synced`` may instead contain digests from the ``watch`` command, which can include keys that were never
+        synced.
         """
         return self.ledger.synced if self.last_synced is None else self.last_synced
 
@@ -111,8 +112,11 @@ class NodeData:
     ) -> NodeData:
         """Separate a node's stored documents into values, rendered blocks and raw overrides.
 
-        Rules on different top-level keys are independent, so ``keys`` may restrict the data to some of them.
-        Without ``can_render``, a value hides the overrides above its level, as it does in ConfigDB.
+        If ``keys`` is given, only those top-level keys are included. This is safe because rules on different top-level
+        keys are independent.
+
+        If ``can_render`` is false, raw overrides cannot be copied to the node's level. A value at a more specific level
+        then hides them, as it does in ConfigDB.
         """
         values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
@@ -145,12 +149,12 @@ class NodeData:
 
     @property
     def visible_raw(self) -> list[RawOverride]:
-        """The raw overrides that no deeper level hides."""
+        """The raw overrides that are not hidden by a more specific level."""
         return [override for override in self.raw if override.hidden_by is None]
 
     @cached_property
     def inherited(self) -> Documents:
-        """The raw overrides above the node's level that apply to the node."""
+        """The raw overrides that the node inherits from higher levels, such as the environment."""
         documents: dict[str, dict[str, Json]] = {}
         for override in self.raw:
             data_source, levels, key = override.address
@@ -167,11 +171,15 @@ class NodeData:
         }
 
     def is_read_conditionally(self, source: str) -> bool:
-        """Return whether Hiera reads a data source only for some callers, or depending on an unknown variable."""
+        """Return whether Hiera reads a data source only in some lookups.
+
+        This is the case if the hierarchy entry depends on the calling Puppet code, or on a variable with an unknown
+        value.
+        """
         return is_caller_specific(source) or any(gap.data_source == source for gap in self.gaps)
 
     def find_unread_gaps(self, effective: Documents, key: str) -> list[HierarchyGap]:
-        """Return the hierarchy entries whose contents are unknown and that may hide a top-level key."""
+        """Return the Hiera hierarchy entries with unknown contents that may take precedence for a top-level key."""
         depths = (index for index, source in enumerate(self.hierarchy) if key in effective.get(source, {}))
         search_depths = {key: next(depths, len(self.hierarchy))}
         return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]

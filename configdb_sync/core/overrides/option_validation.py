@@ -69,7 +69,10 @@ def _is_secret(key: KeyPath, facts: OptionFacts, masker: Masker) -> bool:
 
 
 def find_secret_options(inspection: OptionInspection, masker: Masker) -> set[KeyPath]:
-    """Return the keys of the options that a service declares as secret, or that have a secret alias."""
+    """Return the keys of the secret service options.
+
+    An option is secret if its service declares it as secret, or if another name for the same option is secret.
+    """
     return {
         _build_key(query)
         for node_facts in inspection.values()
@@ -175,7 +178,10 @@ def list_planned_lines(options: Mapping[ServiceOption, OptionTexts]) -> PlannedL
 
 
 def find_unreached_readers(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> dict[Daemon, OptionLines]:
-    """Return the daemons that will not use the value ``texts``, each with the setting that takes precedence."""
+    """Return the daemons that will ignore an option's new value (``texts``).
+
+    Each daemon is mapped to the configuration lines that take precedence over the new value.
+    """
     winners = {reader: winner for reader in facts.readers if (winner := facts.find_shadowing_lines(reader, planned))}
     return {reader: winner for reader, winner in winners.items() if not is_same_option(winner.texts[-1:], texts)}
 

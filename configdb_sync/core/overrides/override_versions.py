@@ -1,4 +1,4 @@
-"""Reconstruct the overrides that a node has deployed from their recorded digest (U39).
+"""Find out which version of a key's overrides is deployed on a node (U39).
 
 Deployment tracking stores only a digest of the overrides for each key. To recover the rules, this module replays the
 history in reverse and renders each earlier version of the rules until one produces that digest.

@@ -113,7 +113,10 @@ def iter_node_warnings(
 
 
 def find_covered_rules(rules: Iterable[Rule], rule_set: RuleSet, now: datetime) -> dict[Rule, Rule]:
-    """Map each temporary rule in ``rules`` to the permanent rule, if any, that will apply when it expires."""
+    """Map each temporary rule in ``rules`` to the permanent rule that it hides, if there is one.
+
+    The permanent rule takes effect when the temporary rule expires.
+    """
     permanent_rules = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
     covered_rules = {}
     for rule in rules:

@@ -57,8 +57,9 @@ class RawEdit:
 class RawResult(ChangeResult):
     """The outcome of changing values or raw overrides.
 
-    ``statuses`` contains the raw overrides and the rules that they block. ``change`` is None if nothing changed, or if
-    the environment has no ``bookkeeping`` data source in which to store the history.
+    ``statuses`` contains the status of the raw overrides, and of any rules that are blocked by those overrides.
+    ``change`` is None if nothing changed, or if the environment has no ``bookkeeping`` data source in which to store
+    the history.
 
     Attributes:
         documents: Each document before and after the change, without its rendered blocks. The values are not masked.
@@ -85,7 +86,7 @@ class RawDocuments:
 
     @property
     def can_list_levels(self) -> bool:
-        """Whether the server can list levels, including those that no sync wrote to. tuning-box 0.1.0 cannot."""
+        """Whether the server can list all levels, even levels that other tools created. False for tuning-box 0.1.0."""
         return self.view.storage.client.get_capabilities().supports_level_listing
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
@@ -111,7 +112,10 @@ class RawDocuments:
         return changes.order_levels(client, self._environment, resolved_levels)
 
     def locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
-        """Return a document's address. Raises ``UnknownNameError`` or ``SettingsError``, listing what exists."""
+        """Return a document's address.
+
+        Raises ``UnknownNameError`` or ``SettingsError`` for an invalid location. The error lists the valid choices.
+        """
         return changes.resolve_address_in(
             self.view.storage.client, self._environment, self._definitions, levels, data_source
         )
@@ -126,7 +130,7 @@ class RawDocuments:
         ]
 
     def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
-        """Return the raw blocks and the rendered blocks of a document."""
+        """Return a document in two parts: the directly written (raw) blocks, and the rendered blocks."""
         return self._split_raw_and_rendered(
             address, kind, changes.read_document(self.view.storage.client, address, kind)
         )

@@ -362,10 +362,13 @@ def _convert_assignment(assignment: Assignment, replaced_values: Sequence[Json])
 def select_raw_blocks(
     submitted_document: Document, effective_data: Document, masked_document: Document, *, rendered: Document
 ) -> dict[str, Json]:
-    """Extract the raw overrides from a request body, which may be an edited copy of ``masked_document``.
+    """Return the blocks of ``submitted_document`` that should be stored as raw overrides.
 
-    If a block was not edited, its masked secrets are restored from ``effective_data``. Blocks that are identical to the
-    ``rendered`` blocks are omitted. Raises ``SettingsError`` if an edited block still contains a mask placeholder.
+    A client may read a document with masked secrets (``masked_document``), edit it and submit it. In blocks that the
+    client did not edit, the real secrets are restored from ``effective_data``. Blocks that equal the ``rendered``
+    blocks are omitted.
+
+    Raises ``SettingsError`` if an edited block still contains the placeholder of a masked secret.
     """
     raw_blocks = {}
     for key, submitted_block in submitted_document.items():

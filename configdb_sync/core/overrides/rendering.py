@@ -57,8 +57,8 @@ class Rendering:
         rules: The node's active rules in the order in which they are applied, followed by the rules in ``stopped``.
         overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
         blocked: The rules that could not be applied, each with the reason.
-        implied: The ``ensure: present`` parameters that were added to options automatically. It maps each parameter's
-            data source and key to the rule that sets the option's value.
+        implied: The ``ensure: present`` parameters that were added to service options automatically. Each
+            ``(data source, key)`` pair maps to the rule that caused the addition.
         blocked_changes: The changes that are blocked on the node because their rollout has not succeeded (U39).
         stopped: The overrides that are not applied because of ``blocked_changes``. These rules also appear in
             ``blocked``.
@@ -74,7 +74,7 @@ class Rendering:
 
     @property
     def unstoppable(self) -> list[RawAddress]:
-        """The raw overrides that contain a failed value but cannot be blocked, because ConfigDB always applies them."""
+        """The raw overrides that failed in a rollout but cannot be blocked, because ConfigDB always applies them."""
         blocked_raw = self.blocked_changes.raw.items()
         return [address for address, attempt in blocked_raw if attempt.needs_retry and address not in self.stopped]
 
@@ -350,12 +350,18 @@ def get_blocks(documents: Documents, key: str) -> Blocks:
 
 
 def get_block_value(block: JsonOrAbsent, key: KeyPath) -> JsonOrAbsent:
-    """Return the value of ``key`` in a block, or ``ABSENT``. The block is the value of the key's first segment."""
+    """Return the value of ``key`` within its top-level block, or ``ABSENT``.
+
+    For example, if ``key`` is ``rabbit.user``, ``block`` must be the value of ``rabbit``.
+    """
     return get_value(block, key[1:])
 
 
 def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks, dict[Rule, str]]:
-    """Apply rules on one top-level key in order. Return the blocks, and the reason for each rule that failed."""
+    """Apply the rules for one top-level key, in the given order.
+
+    Returns the resulting blocks by data source, and a mapping from each rule that could not be applied to the reason.
+    """
     blocks = get_blocks(data.base, key)
     failures = {}
     for rule in rules:
@@ -437,9 +443,12 @@ def _find_sources_for_globals(data: NodeData, blocks: Blocks, key: KeyPath) -> l
 def find_base_block(data: NodeData, blocks: Blocks, source: str, key: str) -> JsonOrAbsent:
     """Return the block to start from when the top-level ``key`` is overridden in ``source``.
 
-    This is normally the existing block in ``source``. If there is none, the next block in the hierarchy is used,
-    because the new block will hide it from first-match lookups. Service options are always merged, so they do not use
-    this fallback. ``blocks`` contains the values of ``key`` by data source.
+    This is normally the existing block in ``source``. If ``source`` does not contain the key, the block from the next
+    data source in the hierarchy is used. Otherwise the other values in that block would be lost, because a plain Hiera
+    lookup returns only the first block that it finds. Service options do not need this fallback, because they are
+    merged from all files.
+
+    ``blocks`` contains the values of ``key`` by data source.
     """
     return blocks.get(find_base_source(data, blocks, source, key), ABSENT)
 
@@ -455,8 +464,9 @@ def find_base_source(data: NodeData, blocks: Blocks, source: str, key: str) -> s
 def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -> bool:
     """Return whether a rule on a nested key would create a top-level mapping that does not exist otherwise.
 
-    A first-match lookup then returns the incomplete mapping instead of the manifest's default. ``rules`` contains the
-    node's active rules.
+    For example, a rule for ``a.b`` creates a mapping ``a`` that contains only ``b``. A Puppet manifest that looks up
+    ``a`` then receives this incomplete mapping instead of using its default. ``rules`` contains the node's active
+    rules.
     """
     top_key = rule.key[0]
     if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY or get_blocks(data.base, top_key):
@@ -467,8 +477,8 @@ def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
     """Yield the pairs of conflicting role rules. In each pair, the rule with the shorter key comes first.
 
-    ``rules`` must be one node's active rules, sorted by precedence. A node rule that covers the key resolves the
-    conflict.
+    ``rules`` must be one node's active rules, sorted by precedence. A pair is omitted if a node-specific rule also sets
+    the key, because that rule takes precedence over both.
     """
     node_keys = [rule.key for rule in rules if rule.scope.kind == "node"]
     role_rules = [rule for rule in rules if rule.scope.kind == "role"]

@@ -82,8 +82,8 @@ class OverrideStatus:
         nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
         last_write: The newest recorded version of a raw override's document, if any. Only ``Overrides.list`` sets this
             field.
-        warnings: Warnings that a service may ignore the option according to the last check (U38), or that a raw
-            override's key looks malformed (F11). Only ``Overrides.list`` sets this field.
+        warnings: Warnings about the override's key. The last check may have found that a service could ignore the
+            option (U38), or a raw override's key may look malformed (F11). Only ``Overrides.list`` sets this field.
     """
 
     override: Rule | RawOverride | RemovedOverride
@@ -224,7 +224,7 @@ class ChangeResult(NoTruthValue):
     def concerned_ids(self) -> frozenset[str] | None:
         """The IDs of the nodes to sync for this change, or None for all nodes.
 
-        The set includes nodes that a rule specifies but that have not been synced yet.
+        If a rule specifies a node that has never been synced, that node is included too.
         """
         rules = [status.override for status in self.statuses if isinstance(status.override, Rule)]
         rules += self.change.removed if self.change else ()
@@ -234,7 +234,10 @@ class ChangeResult(NoTruthValue):
 
     @property
     def added_rules(self) -> Sequence[Rule]:
-        """The rules that the change adds, including the new versions of modified rules, but excluding ``takeovers``."""
+        """The rules that the change adds, including the new versions of modified rules.
+
+        A rule is excluded if only its owner changes (see ``takeovers``).
+        """
         return self.change.without_takeovers().added if self.change else ()
 
     @property
@@ -244,7 +247,7 @@ class ChangeResult(NoTruthValue):
 
     @property
     def takeovers(self) -> Mapping[Rule, Rule]:
-        """The rules for which only the managing overrides file changes, as a mapping from old rule to new rule."""
+        """The rules that change only their owner (an overrides file), as a mapping from old rule to new rule."""
         return self.change.takeovers if self.change else {}
 
 
@@ -255,9 +258,10 @@ class ApplyResult(ChangeResult):
     Attributes:
         taken_over: The previous versions of the rules that this file took over from another file or from the command
             line.
-        undeclared: The rules that the file manages but no longer declares, and that were not pruned.
+        undeclared: The rules whose entries were removed from the file, but that still exist because they were not
+            pruned.
         expired_keys: The keys of the entries that were skipped because they have expired.
-        unmanaged: The active rules that the file neither manages nor declares. They are never removed.
+        unmanaged: The active rules that do not belong to the file and have no entry in it. They are never removed.
         raw: The environment's raw overrides, which a file cannot express. Only set if the file has ``complete: true``.
         left_out: The entries of an openstack-config file that were skipped because they are not service options.
         has_differences: Whether the stored rules differed from the file. With ``complete: true``, any active rule that

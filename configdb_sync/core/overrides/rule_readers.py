@@ -52,9 +52,9 @@ def find_reader_warnings(
 def find_fragment_readers(
     data: NodeData, rule: Rule, rules: Iterable[Rule], reader_map: ReaderMap | None
 ) -> list[str] | None:
-    """Return the tasks that may use an incomplete mapping that a rule creates, or None if they are unknown.
+    """Return the tasks that may read an incomplete mapping, or None if the tasks are unknown.
 
-    See ``creates_partial_mapping``.
+    A rule for ``a.b`` creates an incomplete mapping if ``a`` does not exist yet. See ``creates_partial_mapping``.
     """
     if not creates_partial_mapping(data, rule, rules):
         return []
@@ -65,7 +65,10 @@ def find_fragment_readers(
 
 
 def describe_fragment(key: KeyPath, tasks: Collection[str] | None) -> str:
-    """Return a message that explains the risk of an incomplete mapping. ``tasks`` is from ``find_fragment_readers``."""
+    """Return a warning that a rule creates a top-level mapping with only some of the expected keys.
+
+    ``tasks`` is the result of ``find_fragment_readers``.
+    """
     readers = f"the task{'s' if len(tasks) > 1 else ''} {format_names(tasks)}" if tasks else "a task"
     return (
         f"{format_key(key)} creates {format_key(key[:1])}, and {readers} may use this partial mapping instead of the"
@@ -74,9 +77,10 @@ def describe_fragment(key: KeyPath, tasks: Collection[str] | None) -> str:
 
 
 def find_fragment_warnings(rendering: Rendering, reader_map: ReaderMap | None) -> Iterator[OverrideWarning]:
-    """Yield a warning for each rule that creates an incomplete mapping on a node.
+    """Yield a warning for each rule that creates a top-level mapping with only some of the expected keys.
 
-    Such a rule may predate the validation, or the rule that set the whole mapping may have been removed.
+    Validation normally rejects such a rule. It can still exist if it was stored before that check was introduced, or if
+    another rule supplied the rest of the mapping and was later removed.
     """
     for rule in rendering.rules:
         if (tasks := find_fragment_readers(rendering.data, rule, rendering.rules, reader_map)) != []:

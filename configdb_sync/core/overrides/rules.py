@@ -137,7 +137,10 @@ class Rule:
 
     @cached_property
     def digest(self) -> str:
-        """The SHA-256 of the fields that equality compares. Unlike ``==`` on values, it distinguishes 1 from true."""
+        """The SHA-256 digest of the fields that determine whether two rules are equal.
+
+        The values ``1`` and ``True`` have different digests, although Python considers them equal.
+        """
         return hash_value(msgspec.to_builtins(self) | {"author": None, "created_at": None})
 
     @cached_property
@@ -159,14 +162,14 @@ class Rule:
     def review_digest(self) -> str:
         """The digest of the rule's value and reason.
 
-        If Fuel changes a list that the rule overrides, the user acknowledges the warning by editing the value or the
-        reason, which changes this digest.
+        A warning is shown if Fuel changes a list that the rule overrides. The user dismisses the warning by editing the
+        rule's value or reason, and this digest detects the edit.
         """
         return hash_value([self.value, self.reason])
 
     @property
     def id(self) -> RuleID:
-        """The rule's identity."""
+        """The tuple that identifies the rule: its scope, its key, and whether it is temporary."""
         return self.scope, self.key, self.expires_at is not None
 
     @property
@@ -206,7 +209,7 @@ class Rule:
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
     def takes_over(self, other: Rule) -> bool:
-        """Return whether this rule is the same as ``other``, except that it has a different ``manager`` (U28).
+        """Return whether this rule differs from ``other`` only in the overrides file that owns it (U28).
 
         Such a *takeover* is not treated as a change to the rule. The ``sensitive`` flag is ignored, because an exported
         file replaces secrets with references, and referenced values are always marked as sensitive.
@@ -244,7 +247,7 @@ class BlockChange:
 
     @property
     def id(self) -> tuple[str, LevelPath, str, str]:
-        """The block's identity."""
+        """The tuple that identifies the block: its data source, levels, document kind and key."""
         return self.data_source, self.levels, self.kind, self.key
 
 
@@ -252,8 +255,9 @@ class BlockChange:
 class Change:
     """A history entry, which records how one command changed the rules (U17).
 
-    A modified rule appears in both ``removed`` and ``added``, even if only its manager changed. Code that reports or
-    undoes changes should call ``without_takeovers`` to exclude changes of the manager.
+    A modified rule appears in both ``removed`` and ``added``. This includes a rule that changed only its owner (the
+    overrides file in ``manager``). Code that reports or undoes changes should call ``without_takeovers`` to exclude
+    such rules.
 
     Attributes:
         revision: The revision of the rules that the change created.
@@ -272,12 +276,12 @@ class Change:
 
     @cached_property
     def takeovers(self) -> Mapping[Rule, Rule]:
-        """The rules for which only the managing overrides file changed, as a mapping from old rule to new rule."""
+        """The rules that changed only their owner (an overrides file), as a mapping from old rule to new rule."""
         added_by_id = {rule.id: rule for rule in self.added}
         return {old: new for old in self.removed if (new := added_by_id.get(old.id)) and new.takes_over(old)}
 
     def without_takeovers(self) -> Change:
-        """Return a copy of the history entry without the rules for which only the manager changed."""
+        """Return a copy of the entry without the rules that changed only their owner (an overrides file)."""
         kept_ids = {rule.id for rule in self.takeovers}
         return replace(
             self,
@@ -287,7 +291,7 @@ class Change:
 
 
 class AttemptedLeaf(NamedTuple):
-    """The key path and digest of one leaf (a scalar or list) in a value that a rollout attempted to deploy."""
+    """A single scalar or list that a rollout tried to deploy, identified by its key path and digest."""
 
     key: KeyPath
     digest: str
@@ -325,7 +329,8 @@ class AttemptedValue:
     Attributes:
         key: The override's key.
         label: The change for display, with secrets masked, such as ``workers = 999``.
-        leaves: The innermost keys and values that change. A mapping matches only if it contains all of them.
+        leaves: The individual scalars and lists that change. An override of a whole mapping matches this value only if
+            it sets all of them.
         removed_scope: The scope of the removed rule if this is a removal, or else None. A removal has no leaves.
     """
 
@@ -335,7 +340,7 @@ class AttemptedValue:
     removed_scope: Scope | None
 
     def is_partly_set_by(self, override: Rule | RawOverride) -> bool:
-        """Return whether an override sets at least one of this value's ``leaves``."""
+        """Return whether an override sets at least one of the scalars or lists that make up this value."""
         return any(leaf.is_set_by(override) for leaf in self.leaves)
 
 
@@ -401,12 +406,15 @@ class Attempt:
 
 @dataclass(frozen=True, kw_only=True)
 class StableOverrides:
-    """The overrides of one key that a group of nodes keeps while a change to that key is blocked (U39).
+    """The previous overrides of one key on a group of nodes (U39).
+
+    The nodes continue to use these overrides while a change to the key is blocked.
 
     Attributes:
         node_ids: The nodes in the group. An empty tuple marks the default entry, which applies to all other nodes,
             including nodes that are added later.
-        rules: The rules to keep. They remain active even after they expire, because an expiry is also a change.
+        rules: The rules to keep. They remain active even after they expire, because dropping them would also change the
+            nodes.
         raw_digests: The digests of the raw override values.
     """
 
@@ -432,7 +440,8 @@ class RuleSet:
         history: The most recent changes, oldest first.
         sensitive_keys: Every key that has ever had a sensitive rule. Files and old versions may still contain the
             value.
-        attempts: The changes that are blocked, or would be blocked if they were set again, oldest first.
+        attempts: The changes from unfinished or failed rollouts, oldest first. A failed value remains listed after it
+            is corrected, so that it is blocked if someone sets it again.
         stable: The overrides that the nodes keep for the keys in ``attempts``.
     """
 
@@ -457,7 +466,10 @@ class RuleSet:
         return entries
 
     def get_stable(self, node: Node) -> dict[KeyPath, StableOverrides]:
-        """Return the overrides that a node keeps while changes are blocked, by key. A missing key has no overrides."""
+        """Return the previous overrides that a node continues to use while changes are blocked, by key.
+
+        If a key is not in the result, the node has no overrides to keep for that key.
+        """
         entries = {**self._stable_by_node.get(None, {}), **self._stable_by_node.get(node.id, {})}
         return {key: entry.select(node) for key, entry in entries.items()}
 

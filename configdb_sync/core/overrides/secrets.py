@@ -49,7 +49,11 @@ def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documen
 
 
 def is_secret_key(key: Path, documents: Iterable[Document]) -> bool:
-    """Return whether a key has a secret name, or is labeled as a secret by a sibling key in any of the documents."""
+    """Return whether a key holds a secret.
+
+    A key holds a secret if its name suggests so, or if another key in the same mapping labels it as a secret in any of
+    the ``documents``.
+    """
     parents = (get_value(document, key[:-1]) for document in documents) if key[1:] else ()
     return is_secret_path(key) or any(
         isinstance(parent, dict) and key[-1] in find_labeled_secrets(parent) for parent in parents
@@ -76,10 +80,10 @@ def add_secret_fields(bookkeeping: Document, fields: Collection[Path]) -> dict[s
 
 
 def mask_bookkeeping(data: Json, masker: Masker) -> Json:
-    """Return a ``bookkeeping`` document with its secrets masked. The document may be damaged.
+    """Mask the secrets in one of configdb-sync's internal (``bookkeeping``) documents, which may be damaged.
 
-    These documents do not store values under their usual key paths. A value is therefore masked entirely if its
-    top-level key contains any secret.
+    These documents do not store values under their usual key paths, so a secret cannot be located precisely. If a
+    top-level key contains any secret, each value for that key is masked entirely.
     """
     secret_top_level_keys = {key[0] for key in masker.secret_keys}
 

@@ -102,7 +102,10 @@ def normalize_type(name: str) -> str:
 
 
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
-    """Return the service options in a node's documents that overlap ``key``, with normalized resource types."""
+    """Return the service options in a node's documents whose path is at, above or below ``key``.
+
+    Resource type names from Fuel 9.0 are converted to Puppet's names.
+    """
     if key[0] != CONFIGURATION_KEY:
         return _NO_OPTIONS
     prefix = key[: _PARAMETER_DEPTH - 1]
@@ -116,13 +119,20 @@ def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]
 
 
 def iter_option_leaves(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:
-    """Yield the paths and values that setting ``key`` puts under ``configuration``, if any."""
+    """Yield the innermost ``(path, value)`` pairs of an override under the ``configuration`` key.
+
+    Nothing is yielded for an override of any other top-level key.
+    """
     if key[0] == CONFIGURATION_KEY and value is not ABSENT:
         yield from iter_leaves(value, key)
 
 
 def find_changed_keys(before: Document, after: Document) -> Iterator[KeyPath]:
-    """Like ``find_changed_paths``, but yield each option of a mapping that is added or removed as a whole."""
+    """Yield the key paths that differ between two documents.
+
+    If a whole mapping of service options is added or removed, each option is yielded separately. ``find_changed_paths``
+    would yield only the path of the mapping.
+    """
     for key in find_changed_paths(before, after):
         leaves = (leaf for document in (before, after) for leaf in iter_option_leaves(key, get_value(document, key)))
         for path in dict(leaves) or [key]:
@@ -166,7 +176,11 @@ def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
 
 
 def iter_option_parameters(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:
-    """Like ``iter_option_leaves``, but yield only the parameters of configuration file options."""
+    """Yield the option parameters, such as ``value`` and ``ensure``, that an override sets.
+
+    Unlike ``iter_option_leaves``, this function skips resources that are not configuration file options, such as
+    packages.
+    """
     for path, leaf in iter_option_leaves(key, value):
         if len(path) == _PARAMETER_DEPTH and (option := parse_option(path)) and is_file_option(option):
             yield path, leaf

@@ -1,7 +1,8 @@
 """Determine the stable overrides, which a node keeps while a change is blocked (U39).
 
-A node should keep the overrides that its services currently use. The deployment tracker has this information, but only
-on this master. The stable overrides are therefore stored in the rules document, which all rendering is based on.
+A node should keep the overrides that its services currently use. The deployment tracker records those overrides, but
+its data is available only on this master. They are therefore copied to the rules document in ConfigDB, so that they are
+available wherever overrides are rendered.
 
 This module performs no I/O.
 """
@@ -53,12 +54,15 @@ class StableFinder:
         known: Mapping[tuple[str, KeyPath], StableOverrides],
         revoked_keys: Collection[KeyPath] = (),
     ) -> RuleSet:
-        """Return the rule set with ``attempts``, and with each node's stable overrides for the affected keys.
+        """Return a copy of the rule set that contains ``attempts``.
+
+        The copy also records the stable overrides, which each node keeps while the attempted changes are blocked.
 
         Args:
             attempts: The rollout attempts to store.
             known: Stable overrides that the caller has already determined, by node ID and key.
-            revoked_keys: Keys whose previously stable value has now failed. Their default entry is recomputed.
+            revoked_keys: The keys whose value was considered stable but has now failed. For these keys, the default
+                stable overrides (which new nodes receive) are chosen again.
         """
         entries = []
         for key in sorted(list_related_keys(attempts, self.after, self.nodes)):
@@ -127,7 +131,7 @@ class StableFinder:
         return self._choose_version(data, key, (version for version in versions if version.digest != digest))
 
     def find_deployed(self, data: NodeData, key: KeyPath) -> OverrideVersion | None:
-        """Return the version of a key's overrides in a node's files, or None if that version is not deployed yet."""
+        """Return the synced version of a key's overrides on a node if it is also deployed, or else None."""
         entry = self.get_entry(data, key)
         if entry is None:
             return next((version for version in self._versions.iter_versions(data, key) if version.is_in_files), None)
@@ -186,7 +190,10 @@ class StableFinder:
 
 
 def list_related_keys(attempts: Iterable[Attempt], rule_set: RuleSet, nodes: Iterable[NodeData]) -> set[KeyPath]:
-    """Return the keys of ``attempts``, plus the overlapping keys of other overrides that could set the same values."""
+    """Return the keys that the rollout ``attempts`` change, plus any overridden parent or child keys.
+
+    An override of a parent or child key could set the same values.
+    """
     keys = {value.key for attempt in attempts for value in attempt.values}
     other_keys = {rule.key for rule in (*rule_set.rules, *rule_set.former_rules)}
     other_keys.update(raw.key for data in nodes for raw in data.raw)

@@ -78,7 +78,11 @@ class OverrideStorage:
 
     @property
     def can_render(self) -> bool:
-        """Whether the ``bookkeeping`` data source, which rendering requires, exists or can be added by a sync."""
+        """Whether overrides can be rendered in this environment.
+
+        Rendering requires the ``bookkeeping`` data source. The result is true if that data source exists or a sync can
+        add it.
+        """
         return BOOKKEEPING_DATA_SOURCE in self.definitions or self.client.get_capabilities().supports_updates
 
     def read_rules(self) -> RuleSet:
@@ -170,13 +174,13 @@ class OverrideStorage:
         return stored.is_same_version(rule_set)
 
     def check_formats(self, level_paths: Iterable[LevelPath]) -> None:
-        """Raise ``NewerFormatError`` if a newer version wrote a bookkeeping document at one of these levels."""
+        """Raise ``NewerFormatError`` if a newer configdb-sync release has stored internal data at these levels."""
         for levels in level_paths if BOOKKEEPING_DATA_SOURCE in self.definitions else ():
             for kind in (VALUES, OVERRIDES):
                 changes.read_document(self.client, self._build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
 
     def read_ledger(self, levels: LevelPath) -> Ledger:
-        """Return the ledger of the node at ``levels``."""
+        """Return the ledger (the record of rendered and synced overrides) of the node at ``levels``."""
         if BOOKKEEPING_DATA_SOURCE not in self.definitions or not levels:
             return Ledger()
         return Ledger.from_document(
@@ -184,9 +188,9 @@ class OverrideStorage:
         )
 
     def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger], *, reread: bool = False) -> None:
-        """Change a node's ledger. ``update`` is called again if another writer intervenes.
+        """Apply ``update`` to a node's ledger, which records its rendered and synced overrides.
 
-        See ``changes.update_document`` for ``reread``.
+        ``update`` is called again after a concurrent write. See ``changes.update_document`` for ``reread``.
         """
         self._update_overrides_document(
             levels,
@@ -337,7 +341,7 @@ class OverrideStorage:
             )
 
     def has_overrides(self, levels: LevelPath) -> bool:
-        """Return whether a level has a ledger or a raw override."""
+        """Return whether a level has a raw override, or a ledger (a record of rendered and synced overrides)."""
         return self.read_ledger(levels) != Ledger() or bool(self.read_raw_overrides(levels))
 
     def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:

@@ -1,4 +1,4 @@
-"""Validate the service options of a change on the nodes before the change is stored (U38).
+"""Check new service option values against the services on the nodes before storing a change (U38).
 
 This module controls the flow. ``option_validation`` turns the nodes' responses into errors and warnings.
 """
@@ -36,10 +36,11 @@ def check_and_change(
     can_inspect: bool,
     dry_run: bool,
 ) -> ResultT:
-    """Validate a change's service options on the nodes, and then apply the change.
+    """Check new service option values against the services on the nodes, and then apply the change.
 
-    ``change`` is called with a ``dry_run`` argument. After the nodes have responded, it may be called again with an
-    additional ``secret_options`` argument for its ``OverrideEditor``.
+    The ``change`` callback performs the change, and must accept a ``dry_run`` argument. The first call determines which
+    options to check. After the check, the callback may be called again with an additional ``secret_options`` argument,
+    which it must pass to its ``OverrideEditor``.
 
     Returns:
         The result of ``change``, extended with option warnings and the options' old values.
@@ -70,7 +71,7 @@ def check_and_change(
 
 
 def add_last_warnings(statuses: Sequence[OverrideStatus], cache_file: Path) -> list[OverrideStatus]:
-    """Return the statuses with the cached option name warnings added. No node is contacted."""
+    """Return the statuses, adding any cached warnings about service option names. No node is contacted."""
     problems = read_name_problems(cache_file)
 
     def add_warnings(status: OverrideStatus) -> OverrideStatus:

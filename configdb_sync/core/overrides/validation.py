@@ -64,7 +64,10 @@ class RuleConflictError(InvalidRuleError):
 
 @dataclass(frozen=True)
 class Untyped:
-    """A value as typed on a command line: ``1.10`` is a string if it replaces a string, and a number otherwise."""
+    """A value from the command line whose type has not been determined yet.
+
+    For example, ``1.10`` becomes a string if the key's current value is a string, and a number otherwise.
+    """
 
     text: str = field(repr=False)
 
@@ -84,7 +87,7 @@ class Untyped:
 
     @property
     def spelling(self) -> Json:
-        """The result of ``parse``, with each scalar as it was typed."""
+        """The same structure as ``parse`` returns, but with each scalar as the exact string that the user entered."""
         return load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
 
 
@@ -121,7 +124,8 @@ class Proposal:
     Attributes:
         spelling: The value with each scalar as the user wrote it, or None if it was not parsed from text.
         new_key: Accept a key that no node in the scope has.
-        new_node: Accept a node or role that is not synced, or lacks the service.
+        new_node: Accept the rule even if its node or role has not been synced yet, or does not have the service that
+            the rule configures.
         change_type: Keep the value's type even if it replaces a value of another type.
     """
 
@@ -170,7 +174,10 @@ def check_reason(reason: object) -> None:
 
 
 def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
-    """Raise ``InvalidRuleError`` if a key can never have this value. ``ABSENT`` removes the key."""
+    """Raise ``InvalidRuleError`` if ``target`` can never be a valid value for ``key``.
+
+    A ``target`` of ``ABSENT`` stands for the removal of the key.
+    """
     if target is ABSENT and len(key) == 1:
         raise InvalidRuleError(
             f"ConfigDB cannot remove the top-level key {format_key(key)}", hint="set the key to null instead"
@@ -193,7 +200,7 @@ def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
 
 
 def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
-    """Run the checks on a proposed rule that do not require the nodes' values. Raises ``SettingsError``."""
+    """Validate a proposed rule as far as possible without reading the nodes' values. Raises ``SettingsError``."""
     rule = proposal.rule
     key_text = format_key(rule.key)
     check_target(rule.key, rule.target)

@@ -72,9 +72,10 @@ class OverrideView:
         return self._check_rules_not_lost(self.storage.read_rules())
 
     def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
-        """Return a masker for the environment, including the secrets that are stored at ``levels`` and on one node.
+        """Return a masker for the environment's secrets.
 
-        Fuel gives all nodes the same passwords, so reading one node is enough.
+        The masker also covers the secrets in the documents at ``levels``, and the secrets of one sample node. One node
+        is enough, because Fuel gives all nodes the same passwords.
         """
         is_node = any(node.levels == levels for node in self.inventory.nodes)
         sample_paths = [] if is_node else [node.levels for node in self.inventory.stored_nodes[:1]]
@@ -125,9 +126,10 @@ class OverrideView:
         *,
         include_removed: bool = False,
     ) -> list[OverrideStatus]:
-        """Return all rules and then all raw overrides, or only those that apply to ``nodes``.
+        """Return the rules, followed by the raw overrides.
 
-        ``include_removed`` appends the removed overrides whose old values are still in use.
+        If ``nodes`` is given, only overrides that apply to those nodes are returned. If ``include_removed`` is true,
+        removed overrides are appended if their values are still in use.
         """
         rule_set = self.storage.read_rules()
         masker = self.storage.load_masker(self.base_masker, rule_set)

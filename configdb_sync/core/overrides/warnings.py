@@ -1,4 +1,7 @@
-"""Warnings about a node's overrides, which are shown by plans, syncs, the watcher and the override commands."""
+"""Warnings about a node's overrides.
+
+The warnings appear in the output of plans, syncs, the watcher and the override commands.
+"""
 
 from __future__ import annotations
 
@@ -114,12 +117,15 @@ def find_state_warnings(
 
 
 def describe_change(key: KeyPath) -> str:
-    """Return the phrase for a blocked change in a warning. It omits the value, because warnings are logged."""
+    """Return the phrase ``the change of KEY`` for a warning. The value is omitted, because warnings are logged."""
     return f"the change of {format_key(key)}"
 
 
 def describe_failure(failure: Failure, subject: str) -> str:
-    """Return a message that explains where, when and why the change ``subject`` failed, and how to continue."""
+    """Return a message that explains where, when and why a change failed, and how to continue.
+
+    ``subject`` is the phrase that refers to the change in the message.
+    """
     return f"{subject} failed {failure.circumstances}, so no further node gets it; {FAILURE_HINT}"
 
 
@@ -152,7 +158,11 @@ def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[Ove
 
 
 def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each entry of ``configuration`` that keeps Fuel from writing overridden options (U38)."""
+    """Yield a warning for each ``configuration`` subkey that does not contain Puppet resources (U38).
+
+    From Fuel 9.2 on, such a subkey prevents Fuel tasks from writing new service options. It is reported only if the
+    node has overridden service options.
+    """
     entries = find_blocking_entries(rendering.effective)
     for key in entries if entries and list_desired_options(rendering) else ():
         sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
@@ -165,7 +175,7 @@ def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarni
 
 
 def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override that may be hidden by a part of the Hiera hierarchy that was not read (U33)."""
+    """Yield a warning for each override that an unread part of the Hiera hierarchy may shadow (U33)."""
     for override in overrides:
         key = override.key
         gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
@@ -175,7 +185,10 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
 
 
 def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override with ``%{`` in its value. A generated password may contain that by chance."""
+    """Yield a warning for each override whose value contains ``%{``, which starts a Hiera interpolation.
+
+    A generated password may contain these characters by chance.
+    """
     for override in overrides:
         if "%{" in dumps_canonical(override.value):
             message = (
@@ -186,7 +199,7 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
 
 
 def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each raw override whose key was probably meant as an option or as a nested key (F11)."""
+    """Yield a warning for each raw override whose key was probably meant as a service option or nested key (F11)."""
     # Several levels or data sources may have the same mistake, which needs only one warning.
     yield from dict.fromkeys(
         OverrideWarning(WarningKind.LITERAL_KEY, override.key, message)
@@ -196,7 +209,11 @@ def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[Over
 
 
 def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
-    """Yield a warning if ``rules`` set options on a node where a ``notify`` may keep Fuel from writing them (U38)."""
+    """Yield warnings about ``notify`` parameters in the node's service options (U38).
+
+    From Fuel 9.2 on, Fuel tasks may fail to write new service options while this Puppet parameter is set. It is
+    reported only if one of ``rules`` sets a service option on the node.
+    """
     if not any(rule.option_parameters and rule.scope.matches(rendering.data.node) for rule in rules):
         return
     for source, document in rendering.effective.items():
@@ -212,8 +229,8 @@ def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterato
 def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:
     """Yield a warning for each secret option whose value Puppet may log.
 
-    The ``secret`` parameter prevents this. It is not added automatically, because some resource types do not support
-    it.
+    Setting the option's ``secret`` parameter keeps the value out of the log. The parameter is not added automatically,
+    because some Puppet resource types do not support it.
     """
     for rule in rules:
         flag_key = (*rule.key[:-1], "secret")
@@ -244,9 +261,10 @@ def find_expiry_warnings(
 def find_globals_input_warnings(
     before: Documents, after: Documents, copies: Iterable[CopiedValue] = ()
 ) -> Iterator[OverrideWarning]:
-    """Yield a warning for each input of Fuel's ``globals`` task that differs between two versions of a node's data.
+    """Yield a warning for each changed key that Fuel's ``globals`` task uses to compute other keys.
 
-    The task's known inputs are the keys of ``DERIVED_KEYS`` and the input keys of ``copies``.
+    ``before`` and ``after`` are two versions of a node's data. Only the task's known inputs are compared: the keys of
+    ``DERIVED_KEYS``, and the ``input_key`` of each entry in ``copies``.
     """
     derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
         DERIVED_KEYS
@@ -272,7 +290,11 @@ def find_globals_input_warnings(
 
 
 def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each outdated value that an override, or the ``globals`` task, keeps on the node."""
+    """Yield a warning for each value on the node that is out of date because of an override.
+
+    Either an override hides a newer value from Fuel, or ``globals.yaml`` still contains a value that was computed from
+    an earlier override.
+    """
     ledger = rendering.data.ledger
     for source, key, _ in sorted(ledger.held_back):
         message = (
@@ -316,9 +338,10 @@ def find_held_back_values(data: NodeData, override: RawOverride, previous_values
 
 
 def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
-    """Yield the lists that a rule overrides and that Fuel has changed since the rule was first applied.
+    """Yield each list that Fuel has changed since ``rule`` first overrode it.
 
-    ``previous_values`` contains the last uploaded values of the data sources that have changed since that upload.
+    ``previous_values`` maps data sources to their last uploaded values. It includes only the data sources that have
+    changed since that upload.
     """
     for key, source in product(rule.lists, data.values):
         list_id = source, key, rule.review_digest

@@ -61,7 +61,10 @@ def compare_key(nodes: Mapping[str, NodeDocuments], path: KeyPath) -> list[Diffe
 
 
 def compare_nodes(nodes: Mapping[str, NodeDocuments]) -> list[Difference]:
-    """Return the keys whose values differ between nodes. A key that is a mapping on all nodes is compared by subkey."""
+    """Return the keys whose values differ between nodes.
+
+    If a key's value is a mapping on all nodes, each subkey is compared separately.
+    """
     differences: list[Difference] = []
     for source in _list_data_sources(nodes):
         values = {node_id: documents.get(source, ABSENT) for node_id, documents in nodes.items()}

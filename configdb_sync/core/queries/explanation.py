@@ -158,7 +158,10 @@ def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, 
 
 
 def list_unevaluated(settings: NodeSettings, hiera_result: HieraResult, merge: MergeStrategy) -> tuple[str, ...]:
-    """Describe the parts of the Hiera configuration that the lookup ignored but that may affect its result (U33)."""
+    """Return the reasons why Hiera on the node may give a different result than this lookup (U33).
+
+    Each reason describes a part of the Hiera configuration that the lookup did not evaluate.
+    """
     clauses = [
         gap.description
         for gap in settings.order.gaps

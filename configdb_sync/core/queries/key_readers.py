@@ -49,8 +49,8 @@ class KeyReaders:
     def default_merge(self) -> MergeStrategy:
         """The merge behavior to use when the caller does not specify one.
 
-        This is the behavior that the readers use. If they use different behaviors, or if their lookup would fail, it is
-        a first-match lookup.
+        The default is the behavior used by the tasks that read the key. A first-match lookup is used instead if the
+        tasks have different behaviors, or if their lookup would fail.
         """
         if not (readers := self.readers):
             return self.assumed_merge

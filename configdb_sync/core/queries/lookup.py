@@ -38,9 +38,9 @@ def look_up(
 ) -> tuple[LookupResult, Masker]:
     """Look up a key on ``nodes``, and return the result together with the masker that hides its secrets.
 
-    ``stored`` is the ConfigDB selection that the nodes were read from. It is None if they were read from files, in
-    which case ``open_client`` is called to find out which values are secret. ``merge`` defaults to the merge behavior
-    of the tasks that read the key.
+    If the node settings come from ConfigDB, ``stored`` is the object that read them. If they come from files,
+    ``stored`` is None, and ``open_client`` is called to ask ConfigDB which values are secret. ``merge`` defaults to the
+    merge behavior of the tasks that read the key.
 
     Raises:
         SettingsError: The nodes have different values, or the lookup would fail in Hiera.

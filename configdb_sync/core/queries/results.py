@@ -105,7 +105,7 @@ class KeyCounts(NamedTuple):
     def from_keys(cls, keys: Sequence[tuple[Difference, ...]]) -> KeyCounts:
         """Count the entries of ``Comparison.keys``.
 
-        Each entry has one ``Difference`` per environment, which has no groups if the environment lacks the key.
+        Each entry has one ``Difference`` per environment. If an environment lacks the key, its ``Difference`` is empty.
         """
         only_in_first = sum(not differences[-1].groups for differences in keys)
         only_in_second = sum(not differences[0].groups for differences in keys)
@@ -136,8 +136,8 @@ class Comparison(NoTruthValue):
     def has_differences(self) -> bool:
         """Whether any key differs.
 
-        Use this instead of testing ``keys``, which can include an explicitly requested key even if its values are
-        equal.
+        Do not test whether ``keys`` is empty instead. If the caller asked to compare a specific key, ``keys`` can
+        include that key even though its values are equal.
         """
         return any(len(differences) > 1 or len(differences[0].groups) > 1 for differences in self.keys)
 

@@ -61,9 +61,11 @@ class Pattern:
     def matches_key(self, path: KeyPath) -> bool:
         """Return whether the pattern occurs in a key's dotted path, or in its service option notation.
 
-        A matching mapping is displayed with all of its contents, so its subkeys need not be listed again. The match
-        must therefore extend into the last segment of the key: ``rabbit`` finds only ``rabbit``, and ``rabbit.*`` finds
-        its subkeys. This restriction does not apply when searching for a value.
+        The match must extend into the last segment of the key. For example, ``rabbit`` matches the ``rabbit`` key but
+        not ``rabbit.user``, whereas ``rabbit.*`` matches ``rabbit.user``. This avoids duplicate results, because a
+        matching mapping is already displayed with all of its subkeys.
+
+        The restriction does not apply when searching for a value.
         """
         is_option = _is_option_parameter(path)
         if is_option and self._anywhere.fullmatch(format_option_key(path) or ""):
@@ -101,7 +103,10 @@ class Pattern:
         return _is_option_parameter(path) and (path[-1], value) == ("ensure", "present") and "ensure" not in self._glob
 
     def probes_secret(self, masked_match: KeyMatch) -> bool:
-        """Return whether a match confirms a guess about a secret value, or about a secret part of a key name."""
+        """Return whether showing a match would let the user confirm a guess about a secret.
+
+        The secret can be in the value or in the key name.
+        """
         if self.value is not None and contains_mask(masked_match.value):
             return True
         if not contains_mask(list(masked_match.path)):
@@ -144,7 +149,7 @@ class Search:
         self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
-        """Yield each matching key of a document with its value. Subkeys are yielded only if they match themselves."""
+        """Yield each matching key of a document with its value. A subkey is yielded only if it also matches."""
         with self._lock:
             self.masker = self.masker.with_secrets_in([document])
         for key, block in document.items():
@@ -177,7 +182,10 @@ class Search:
 
 
 def group_matches(matches: Iterable[tuple[str, str, KeyPath, Json]]) -> list[KeyMatch]:
-    """Group (node ID, data source, key, value) tuples by key and value. A key's rarest value comes first."""
+    """Group (node ID, data source, key, value) tuples by key and value.
+
+    For each key, the value found on the fewest nodes comes first.
+    """
     node_values_by_key = defaultdict(list)
     for node_id, data_source, path, value in matches:
         node_values_by_key[data_source, path].append((node_id, value))

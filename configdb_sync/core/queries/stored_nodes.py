@@ -108,7 +108,7 @@ class StoredNodes:
     def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:
         """Return the keys that match a pattern.
 
-        Raises ``SettingsError`` if the nodes have more than ``max_matches`` in total.
+        Raises ``SettingsError`` if there are more than ``max_matches`` matches across all nodes.
         """
         search = Search(pattern, self._load_masker(self.base_masker))
         node_matches = (
@@ -198,7 +198,10 @@ def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSett
 
 
 def load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level_paths: Sequence[LevelPath]) -> Masker:
-    """Return a masker for the documents at the given levels, preloaded with the secrets of the first level."""
+    """Return a masker for the documents at the given levels.
+
+    Secret values are loaded in advance only for the first entry of ``level_paths``.
+    """
     if base.show_secrets:
         return base
     storage = OverrideStorage.open(client, environment_id)

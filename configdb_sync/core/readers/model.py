@@ -115,7 +115,10 @@ class ReaderMap(msgspec.Struct, frozen=True):
 
     @property
     def keys(self) -> frozenset[str]:
-        """The top-level keys that any task may read, excluding parameters of classes that were not found on disk."""
+        """The top-level keys that any task may read.
+
+        Puppet also looks up class parameters in Hiera. These keys are included only if the class was found on disk.
+        """
         return frozenset(call.key for task in self.tasks for call in task.calls).union(
             f"{name}::{parameter}" for name, parameters in self.class_parameters.items() for parameter in parameters
         )

@@ -105,17 +105,17 @@ class FileReferences:
 
 
 def parse_manifest(text: str) -> FileReferences:
-    """Return the references of a Puppet manifest."""
+    """Return the Hiera lookups, definitions and references to other code in a Puppet manifest."""
     return _ManifestParser(text).parse()
 
 
 def parse_ruby(text: str) -> FileReferences:
-    """Return the references of a Puppet function that is written in Ruby."""
+    """Return the Hiera lookups and other references found in the Ruby source of a Puppet function."""
     return parse_template(_RUBY_COMMENT.sub("", text))
 
 
 def parse_template(text: str) -> FileReferences:
-    """Return the references of an ERB template."""
+    """Return the Hiera lookups and other references found in an ERB template."""
     references = FileReferences()
     _add_ruby_calls(references, text, 0, len(text))
     return references

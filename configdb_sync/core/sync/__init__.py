@@ -20,7 +20,8 @@ These terms are used throughout the package:
 - A *sync record* is an entry in the state database that describes one file on one node: the values that were uploaded,
   and the overrides that were written.
 - The *marker* is a comment that a sync adds to a file to list the overridden keys.
-- A node's *ledger* is a ConfigDB document that lists the blocks rendered from rules and the keys last synced.
+- A node's *ledger* is a ConfigDB document that records which override blocks were generated from rules. It also
+  contains digests of the overridden keys as of the last sync.
 
 See ``docs/design/sync.md`` for a worked example.
 """

@@ -19,8 +19,9 @@ _SAFETY_FACTOR = 1.5
 def get_stage_limit(fuel_release: str | None) -> float:
     """Return the default time limit of a stage, in seconds, for a Fuel release such as ``9.2``.
 
-    ``stage.pp`` allows 1800 seconds. Before Fuel 9.2, however, a task from another environment fails if it has to wait
-    more than a few minutes for Puppet on the master. Older and unknown releases therefore use a much shorter limit.
+    The stage's Puppet manifest, ``stage.pp``, allows 1800 seconds. While a stage is running, however, tasks from other
+    environments must wait for Puppet on the master. Before Fuel 9.2, these tasks fail after waiting a few minutes.
+    Older and unknown releases therefore use a much shorter limit.
     """
     return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
 

@@ -60,7 +60,7 @@ class RunOptions:
     within: frozenset[str] | None = None
 
     def check(self) -> None:
-        """Raise ``SettingsError`` for invalid options, which would otherwise be reported once for each node."""
+        """Raise ``SettingsError`` if an option is invalid. Checking early avoids repeating the error for each node."""
         check_entries(self.data_sources)
         self.addresses.validate()
 
@@ -71,7 +71,10 @@ class RunOptions:
 
     @property
     def ambiguity_winner(self) -> Accept:
-        """Which side wins for overridden keys whose sync record is lost. When restoring, the default is ConfigDB."""
+        """Whether to trust the node or ConfigDB for overridden keys whose sync record is lost.
+
+        This is the same as ``accept``, except that ``node restore`` trusts ConfigDB by default.
+        """
         is_restore = self.node_changes is ChangeHandling.UNDO and self.accept is Accept.NEITHER
         return Accept.CONFIGDB if is_restore else self.accept
 

@@ -20,7 +20,10 @@ class Owners(Protocol):
         """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
 
     def register_definitions(self, environment: int, home_tenant: str, definitions: Mapping[str, int]) -> None:
-        """Register the environment's home tenant and its data sources. ``definitions`` maps their names to IDs."""
+        """Register the environment's data sources and its home tenant, which owns new data sources.
+
+        ``definitions`` maps data source names to their IDs.
+        """
 
     def mark_run_started(self, environment: int, run_id: str) -> None:
         """Set the status of the environment's data sources to BUILD."""

@@ -41,9 +41,9 @@ class Digests:
 
     Attributes:
         file: The SHA-256 of the file, or None if it does not exist.
-        stored: The values in ConfigDB before the upload.
-        values: The values to upload.
-        target: The effective data after the change.
+        stored: The digest of the values in ConfigDB before the upload.
+        values: The digest of the values to upload.
+        target: The digest of the effective data after the change.
     """
 
     file: str | None
@@ -62,8 +62,9 @@ class DocumentChange:
         value_changes: The changes to the values in ConfigDB.
         file_changes: The changes to the data in the file.
         updates_overrides: Whether the override blocks rendered from rules will change.
-        node_changes: The changes made on the node since the last sync. This includes ``value_changes`` if they result
-            from editing the file, and edits of overridden keys, which are never uploaded (U36).
+        node_changes: The changes made on the node since the last sync. They include edits of overridden keys, although
+            such edits are never uploaded (U36). They also include ``value_changes`` if those changes result from
+            editing the file.
     """
 
     data_source: str
@@ -98,7 +99,8 @@ class NodePlan:
         is_skipped: Whether the node was skipped. The reason is in ``notes``.
         is_silent: Whether the node was skipped because it did not respond.
         inventory_node: The node's names and roles, if they are known.
-        failed_override_files: The paths of files that failed during planning and that have or may need an override.
+        failed_override_files: The paths of files that failed during planning. Only files that contain or may need an
+            override are listed.
         doubtful_secret_files: The paths of files whose values in ConfigDB may include an obsolete secret.
         uses_hiera_backend: Whether Puppet on the node reads from ConfigDB instead of the files.
     """
@@ -150,7 +152,7 @@ class PlanBuilder:
 
     @classmethod
     def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
-        """Return a builder that starts with the notes and errors from mapping the node's files to data sources."""
+        """Return a builder that already contains the notes and errors of ``node_map``."""
         notes = [f"{name}: {note}" for name, note in node_map.notes.items()]
         return cls(
             node_id,
@@ -265,7 +267,7 @@ ChangeSignature = tuple[str | None, ...]
 
 @dataclass(frozen=True)
 class ExpectedPlan:
-    """The changes that a sync may make when it is pinned to a reviewed plan, by node ID.
+    """The changes in a reviewed plan, by node ID. A sync that was given the plan's digest may make only these.
 
     ``approved_documents`` lists the (node ID, data source) pairs with approved unsafe changes. These changes are
     allowed even though the plan withheld them.

@@ -1,7 +1,7 @@
-"""The failure policy (U2, U14, F6) and log output (F3, F5, U34) of a sync that runs as a Fuel deployment stage.
+"""Decide whether a sync fails its Fuel deployment stage, and format the stage log (U2, U14, U34, F3, F5, F6).
 
 Two kinds of problem can fail a stage: a node being deployed could receive wrong values, or ConfigDB is unusable. The
-``failure_policy`` setting controls which problems actually do (F8). All of this logic is in this module, and
+``failure_policy`` setting controls which of these problems are fatal (F8). All of this logic is in this module, and
 ``docs/reference/plugin.md`` summarizes it in a table.
 
 The stage log is world-readable, so it never contains values. Its last line tells the operator what to do next.

@@ -79,7 +79,7 @@ class BrokerConnection:
             self._connection.send(target.destination, body, headers=dict(target.headers))
 
     def subscribe(self, destination: str, subscription_id: str) -> None:
-        """Subscribe to a destination, whose messages ``receive`` then returns. Raises ``BrokerLostError``."""
+        """Subscribe to a destination. Use ``receive`` to read its messages. Raises ``BrokerLostError``."""
         with self._translate_connection_errors("subscribe"):
             self._connection.subscribe(destination, subscription_id)
 
@@ -325,10 +325,12 @@ def _append_attempt_count(message: str, attempts: int) -> str:
 
 
 def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_identity: str) -> str:
-    """Check a broker without involving any node, by sending a message to ourselves through both exchanges.
+    """Check a broker by sending test messages back to this client, without involving any node.
 
-    ``probe_identity`` must not belong to a real node. Each step may take up to the connect timeout. Returns the host
-    and its TLS status for display. Raises ``BusError``.
+    Both the directed and the broadcast exchange are tested. The messages are addressed to ``probe_identity``, which
+    must not belong to a real node. Each step may take up to the connect timeout.
+
+    Returns the host and its TLS status for display. Raises ``BusError``.
     """
     connection = BrokerConnection(host, settings, clock.monotonic, probe_identity)
     try:

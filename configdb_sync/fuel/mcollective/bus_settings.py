@@ -1,8 +1,8 @@
 """Message bus settings, read from MCollective's ``client.cfg``.
 
-The file consists of ``key = value`` lines. Options of the plugin NAME may also be in ``plugin.d/NAME.cfg`` next to it.
-These environment variables override both: ``MCOLLECTIVE_PSK``, ``STOMP_USER``, ``STOMP_PASSWORD``, and
-``MCOLLECTIVE_RABBITMQ_POOL<N>_SSL_CERT`` and ``_SSL_KEY``.
+The file consists of ``key = value`` lines. The options of an MCollective plugin may also be in ``plugin.d/NAME.cfg``,
+relative to the directory of ``client.cfg``. These environment variables override both files: ``MCOLLECTIVE_PSK``,
+``STOMP_USER``, ``STOMP_PASSWORD``, and ``MCOLLECTIVE_RABBITMQ_POOL<N>_SSL_CERT`` and ``_SSL_KEY``.
 """
 
 from __future__ import annotations

@@ -329,11 +329,14 @@ class NodeQueue:
 
     @property
     def absent(self) -> list[str]:
-        """The nodes that must reply to a ping before they get their request."""
+        """The nodes that have not replied to a ping since the connection was lost. Their requests are held back."""
         return list(self._absent_since)
 
     def pop_next(self, now: float) -> str | None:
-        """Return the next node to send to and mark it as sent. Return None if none is waiting or the window is full."""
+        """Return the next node that is waiting for its request, and mark the request as sent.
+
+        Return None if no node is waiting, or if the maximum number of requests is already in flight.
+        """
         while self._slot_taken_at and now - _get_oldest_time(self._slot_taken_at) >= self._slot_seconds:
             del self._slot_taken_at[next(iter(self._slot_taken_at))]
         if not self._waiting or len(self._slot_taken_at) >= self._window:
@@ -359,7 +362,7 @@ class NodeQueue:
         self._slot_taken_at.clear()
 
     def mark_present(self, identity: str) -> None:
-        """Queue an absent node's request, now that the node has replied to a ping."""
+        """Queue a node's request again, now that a reply to a ping shows that the node has reconnected."""
         if self._absent_since.pop(identity, None) is not None:
             self._waiting.append(identity)
 

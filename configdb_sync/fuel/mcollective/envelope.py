@@ -1,7 +1,8 @@
 """Serializes and parses MCollective messages: the signed envelope and the RPC body inside it.
 
-An envelope is a marshaled Ruby Hash whose body is itself a Marshal dump. Its signature is the MD5 of the body followed
-by the pre-shared key, and is compared in constant time before the body is parsed. The other fields are not signed.
+An envelope is a marshaled Ruby Hash whose body is itself a Marshal dump. The signature is
+``MD5(body + pre-shared key)``. It is verified in constant time before the body is parsed. The other fields are not
+signed.
 """
 
 from __future__ import annotations
@@ -188,7 +189,7 @@ def sanitize_line(content: bytes | str, max_length: int = 300) -> str:
 
 
 def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
-    """Return a marshaled message that consists of ``fields`` and the signature of their ``body``."""
+    """Return a marshaled message that consists of ``fields`` and a signature of the ``body`` field."""
     message = {Symbol(name): value for name, value in fields.items()}
     message[Symbol("hash")] = String(signer.sign(fields["body"]), US_ASCII)
     return dumps(message)

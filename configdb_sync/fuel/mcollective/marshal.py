@@ -4,8 +4,9 @@
 name of its encoding; decoding is left to the caller.
 
 Parsing is strict and safe for untrusted input. Other types, missing bytes and trailing bytes raise ``MarshalError``.
-Depth, lengths and the number of values (with links expanded) are checked before anything is allocated. Serializing
-produces the same bytes as Ruby, except that an object used twice is written twice instead of being linked.
+The limits on depth, length and number of values are checked before anything is allocated. A link (a reference to an
+earlier object) counts as a full copy of that object. Serializing produces the same bytes as Ruby, except that an object
+used twice is written twice instead of being linked.
 """
 
 from __future__ import annotations

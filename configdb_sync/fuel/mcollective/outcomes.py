@@ -17,7 +17,7 @@ class Reply:
     """A successful reply (status code 0).
 
     ``data`` holds the action's outputs, with strings as bytes. ``sent_at`` is the Unix time on the node's clock when it
-    replied, or 0 if the reply has none.
+    replied, or 0 if the reply has no timestamp.
     """
 
     identity: str

@@ -1,8 +1,10 @@
 """A threadless stomp.py transport on a non-blocking plain or TLS socket.
 
-stomp.py still builds and parses frames, but its transport is replaced because it waits without timeouts, buffers
-without limit, and closes the socket from its heartbeat thread while it is being read. Here, the calling thread does all
-I/O and every wait has a timeout. This builds on stomp.py's internals, so ``pyproject.toml`` caps its version.
+stomp.py still builds and parses the frames, but this module replaces its transport. The original transport waits
+without timeouts and buffers without limit. Its heartbeat thread can also close the socket during a read.
+
+In this transport, the calling thread does all I/O, and every wait has a timeout. The code depends on stomp.py's
+internals, so ``pyproject.toml`` sets an upper limit on the stomp.py version.
 """
 
 from __future__ import annotations

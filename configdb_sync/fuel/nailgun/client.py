@@ -92,7 +92,7 @@ def normalize_url(url: str) -> str:
 
 
 def resolve_redirect(base_url: str, path: str, location: str) -> str | None:
-    """Return the new base URL after ``base_url + path`` redirects to ``location``, or None if it is not safe.
+    """Return the new base URL after a redirect from ``base_url + path``, or None if the redirect is unsafe.
 
     A Fuel master may redirect from HTTP port 8000 to HTTPS port 8443. Because later requests carry a token, only a
     redirect from HTTP to HTTPS with the same host and path is followed.
@@ -195,7 +195,10 @@ class NailgunClient:
         return response.status == 404
 
     def list_nodes(self, env: int) -> tuple[NailgunNode, ...]:
-        """Return an environment's nodes, sorted by ID. Raises ``EnvironmentMismatchError`` if it does not exist."""
+        """Return an environment's nodes, sorted by ID.
+
+        Raises ``EnvironmentMismatchError`` if the environment does not exist.
+        """
         nodes = self._get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
         if nodes is None:
             # Do not treat a 404 as an empty list, because the caller could then delete the data of every node.
@@ -257,7 +260,7 @@ class NailgunClient:
     def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
         """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
 
-        The master and nodes without deployment data are omitted.
+        The result omits the master, as well as any node that has no deployment data.
         """
         # With split=1, Fuel 9.2 and later send the data shared by all nodes only once.
         resource = f"orchestrator/deployment/defaults?split=1&nodes={','.join(node_ids)}"
@@ -287,8 +290,8 @@ class NailgunClient:
     def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
         """Return the changes that were saved in Fuel but have not been deployed.
 
-        The result also covers changes to the shared deployment data, which Fuel might skip in later deployments once
-        ``run_tasks`` has run on some of the nodes.
+        The result also covers changes to the deployment data that all nodes share. If ``run_tasks`` runs on some of the
+        nodes while such a change is pending, Fuel might skip the change in later deployments.
         """
         nodes = self.list_nodes(env)
         ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
@@ -387,8 +390,9 @@ class NailgunClient:
     def delete_transaction(self, transaction_id: int) -> None:
         """Delete a finished transaction, including its child transactions and their history.
 
-        Afterward, Nailgun detects changes by comparing against each task's previous run. ``DELETE /tasks/ID`` is not
-        used because it only hides the transaction. This method does nothing if the transaction does not exist.
+        Nailgun detects changes by comparing the current data with the data of each task's last run. After the deletion,
+        it uses the run before the deleted transaction. ``DELETE /tasks/ID`` is not used because it only hides the
+        transaction. This method does nothing if the transaction does not exist.
         """
         path = f"/api/transactions/{transaction_id}"
         self._send(self._get_session(), ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))

@@ -69,8 +69,9 @@ def connect(
         environ: The environment variables. Credentials are read from the ``OS_*`` variables or from ``clouds.yaml``. If
             no auth URL is set, the Keystone behind Nailgun's web server is used.
         ca_file: A file that contains the CA certificates to trust.
-        master_certificate: The certificate to pin if it exists and ``ca_file`` is None. The host name is then not
-            verified, because a master has several names and its certificate lists only one.
+        master_certificate: The path of the master's certificate. If this file exists and ``ca_file`` is None, only this
+            certificate is trusted. The host name is then not verified, because a master has several names and its
+            certificate lists only one.
         has_timed_out: An event that several clients can share. Once a request has timed out after the full default
             timeout, all of these clients stop sending requests (F8). Shorter timeouts do not set the event, because a
             busy master often exceeds them.

@@ -54,7 +54,7 @@ class NailgunVersion(msgspec.Struct, frozen=True):
 
     @property
     def supports_run_options(self) -> bool:
-        """Whether this release is known to support ``noop_run`` and forced runs of all tasks on selected nodes.
+        """Whether this release is known to support both ``noop_run`` and forcing all tasks to run on given nodes.
 
         Fuel 9.0 can force only tasks that are listed by name. Fuel 9.0.1, which reports its version as ``9.0``, ignores
         ``noop_run`` and really runs the tasks.
@@ -109,7 +109,7 @@ class NailgunNode:
 
     @property
     def uid(self) -> str:
-        """The ID as a string, which is both the node's ``uid`` fact and its node ID."""
+        """Nailgun's numeric ID as a string. It equals the node's ``uid`` fact, and is used as the node ID."""
         return str(self.id)
 
 
@@ -121,7 +121,10 @@ class DeploymentData:
     nodes: Mapping[str, Mapping[str, Json]] = field(default_factory=dict, repr=False)
 
     def apply_custom_data(self, custom: DeploymentData) -> DeploymentData:
-        """Apply uploaded data as Nailgun does: common values are merged, and a node's values are replaced."""
+        """Apply the custom deployment data that an operator has uploaded, in the same way as Nailgun.
+
+        Custom common values are merged into the defaults. A node's custom values replace that node's defaults.
+        """
         nodes = {node_id: custom.nodes.get(node_id, values) for node_id, values in self.nodes.items()}
         return DeploymentData(_deep_merge(self.common, custom.common), nodes)
 
@@ -312,12 +315,18 @@ def digest_attribute_values(body: Json) -> str:
 
 
 def parse_common_data(body: Json) -> dict[str, str]:
-    """Return the result of ``digest_unlisted_keys`` for the deployment data that a transaction used."""
+    """Parse the deployment data that a transaction used, and return digests for detecting changes to it.
+
+    See ``digest_unlisted_keys`` for the keys that are included.
+    """
     return digest_unlisted_keys(convert_body(body or {}, _DeploymentInfoBody, "the deployment data").common)
 
 
 def digest_unlisted_keys(common: Mapping[str, Json]) -> dict[str, str]:
-    """Return digests of the shared deployment data, for the keys that Fuel does not track changes to."""
+    """Return a digest for each of the ``_UNLISTED_KEYS`` in the deployment data that all nodes share.
+
+    Fuel does not report changes to these keys, so the changes are detected by comparing digests.
+    """
     return {key: hash_value(common[key]) for key in _UNLISTED_KEYS if key in common}
 
 
@@ -387,7 +396,10 @@ def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
 
 
 def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
-    """Return the section and name of each secret field in a node's attributes, in all versions of a plugin."""
+    """Return the section and name of each secret field in a node's attributes.
+
+    If a plugin has several versions, the fields of all versions are included.
+    """
     return frozenset(
         (section_name, name)
         for section_name, section in convert_body(body, dict[str, Json], "the attribute list").items()
@@ -443,7 +455,10 @@ def parse_notification_id(body: Json) -> int:
 
 
 def parse_deployment_data(body: Json) -> DeploymentData:
-    """Parse deployment data, omitting the master's. Each node must appear once, with its roles merged."""
+    """Parse deployment data, omitting the entry for the master.
+
+    Each node must have a single entry, rather than one entry per role.
+    """
     common_values: dict[str, Json] = {}
     values_by_node: dict[str, Mapping[str, Json]] = {}
     for parsed_node, values in zip(

@@ -277,7 +277,7 @@ def parse_transactions(body: Json, env: int) -> tuple[Transaction, ...]:
 
 
 def parse_task_runs(body: Json) -> tuple[TaskRun, ...]:
-    """Parse a deployment history. Rows without a node (padding and synchronization points) are omitted."""
+    """Parse a deployment history, omitting rows that do not belong to a node, such as synchronization points."""
     return tuple(
         TaskRun(
             node=row.node_id,

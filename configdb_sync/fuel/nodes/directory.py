@@ -103,7 +103,7 @@ class DirectoryNodes:
                 )
 
     def remove(self, node_id: str, expected: NodeFile) -> None:
-        """Remove a file, along with any directories that were created for it and are now empty."""
+        """Remove a file. Directories that were created for the file are also removed if they are now empty."""
         with self._open_tree(node_id) as tree, annotate_file_errors(node_id, expected.path, "removed"):
             node_files.check_path(expected.path)
             with self._open_unchanged_file(tree, expected.path, expected) as (resolved, open_file):

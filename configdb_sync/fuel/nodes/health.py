@@ -106,19 +106,20 @@ class HealthSample:
     An item whose state is uncertain appears in neither ``healthy`` nor ``unhealthy``.
 
     Attributes:
-        healthy: Maps each working item to a marker, such as a process ID, that does not change while the item is
-            stable.
-        unhealthy: The items that should be working on this node according to their supervisor, but are not.
+        healthy: Maps each working item to a value, such as a process ID, that stays the same while the item is stable.
+        unhealthy: The items that are not working, although their supervisor (such as Pacemaker) expects them to work on
+            this node.
         checked: The titles of the checks that ran and found at least one item.
-        unchecked: Maps the title of each check that could not run to the reason. Checks for software that is not
+        unchecked: The reason why a check could not run, keyed by the check's title. Checks for software that is not
             installed on the node are omitted.
-        unstable: If this object summarizes several samples, the items that appeared, disappeared or changed their
-            marker between the samples.
+        unstable: The items that appeared, disappeared or changed their value in ``healthy`` between samples. Only set
+            if this object summarizes several samples.
         stopped: The init services that are neither running nor about to start.
         unmanaged: The programs that Pacemaker started on this node but does not currently manage, for example because
             of maintenance mode.
         reasons: Maps items to the reason for their failure, such as ``HTTP 503``, if the check reports one.
-        listed_kinds: The kinds of Neutron items (``router`` or ``dhcp``) that were listed completely for this node.
+        listed_kinds: The kinds of Neutron items (``router`` or ``dhcp``) for which the checks obtained this node's
+            complete list.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)
@@ -181,7 +182,10 @@ def get_program(item: str) -> str:
 
 
 def is_daemon(item: str) -> bool:
-    """Return whether a health item is an init or Pacemaker service, as opposed to an API or router, for example."""
+    """Return whether a health item refers to an init service or a Pacemaker resource.
+
+    For example, this is true for ``nova-compute`` and false for ``api:glance-api``.
+    """
     return ":" not in item or item.startswith("pacemaker:")
 
 

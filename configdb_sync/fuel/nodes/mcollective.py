@@ -1,6 +1,7 @@
 """Access to nodes over MCollective, using only the agents that Fuel already installs (U8, U10).
 
-``check_over_bus`` verifies both agents, the settings files and the clock of each node without writing anything.
+The agents are ``execute_shell_command`` and ``uploadfile``. ``check_over_bus`` checks each node's agents, settings
+files and clock without writing anything.
 """
 
 from __future__ import annotations
@@ -98,11 +99,16 @@ class MCollectiveNodes:
 
     @property
     def location(self) -> str:
-        """The fixed location name for the bus. It omits the broker's address, because a master has only one bus."""
+        """A constant string that identifies the message bus as the source of the node files.
+
+        The string omits the broker's address, because a master has only one bus.
+        """
         return BUS_LOCATION
 
     def list_ids(self) -> Sequence[str]:
-        """Return the IDs of the nodes that reply or are expected, in natural order and without the master.
+        """Discover the nodes on the bus and return their IDs in natural order.
+
+        The nodes in ``expected_ids`` are included even if they do not reply. The master is excluded.
 
         Raises ``BusError`` if the bus is unusable or there are no nodes.
         """
@@ -169,7 +175,7 @@ class MCollectiveNodes:
             return writer.replace(path, content, expected, self._writable)
 
     def remove(self, node_id: str, expected: NodeFile) -> None:
-        """Remove a file, along with any directories that were created for it and are now empty."""
+        """Remove a file. Directories that were created for the file are also removed if they are now empty."""
         with annotate_file_errors(node_id, expected.path, "removed"), _translate_bus_errors("removed"):
             check_path(expected.path)
             self._writable.check(expected.target)
@@ -210,7 +216,10 @@ _ABORTED_STATUS = 1
 
 @dataclass(frozen=True)
 class NodeCheck:
-    """The result of checking one node. ``clock_offset`` is how many seconds it is ahead of the local clock."""
+    """The result of checking one node.
+
+    ``clock_offset`` is the number of seconds by which the node's clock is ahead of the local clock.
+    """
 
     node_id: str
     file_count: int = 0

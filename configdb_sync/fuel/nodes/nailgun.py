@@ -43,7 +43,10 @@ class NailgunNodes:
 
     @property
     def location(self) -> str:
-        """The fixed location name for Nailgun. It omits the URL, so that stored runs still match if it changes."""
+        """A constant string that identifies Nailgun as the source of the node files.
+
+        The string omits the URL, so that earlier syncs are still attributed to this source if the URL changes.
+        """
         return NAILGUN_LOCATION
 
     def list_ids(self) -> Sequence[str]:
@@ -69,7 +72,8 @@ class NailgunNodes:
     def find_data(self, node_id: str) -> list[NodeData] | None:
         """Look up a node's deployment data. This method is thread-safe.
 
-        Nailgun recomputes the data for every request, so only the batch that contains this node is fetched.
+        Nailgun recomputes the data for every request, so this method fetches only the batch of nodes that includes
+        ``node_id``.
 
         Returns:
             A one-element list with the data, an empty list if Nailgun has no data for the node, or None if a request to

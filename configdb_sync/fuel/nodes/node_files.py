@@ -1,4 +1,4 @@
-"""The ``Nodes`` interface, the files that it returns, and the checks and errors that its implementations share.
+"""The ``Nodes`` interface for accessing node files, with its data classes and shared helper functions.
 
 Paths are relative to the node's Hiera directory, so ``override/plugins.yaml`` is ``/etc/hiera/override/plugins.yaml``.
 They come from nodes and must be validated before use.
@@ -88,8 +88,8 @@ class NodeSnapshot:
             that the files below it are missing.
         hiera_yaml: The content of the node's ``hiera.yaml``, or None if the file is missing or unreadable, which is not
             an error.
-        option_types: The resource types, such as ``nova_config``, of the service configuration files that exist on the
-            node. See ``OPTION_PATHS``.
+        option_types: The Puppet resource type of each service configuration file on the node, such as ``nova_config``
+            for ``nova.conf``. See ``OPTION_PATHS``.
     """
 
     node_id: str
@@ -293,9 +293,9 @@ def build_dangling_link_error(target: str) -> NodeFileError:
 def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeError:
     """Return the error for a node that has no ``/etc/hiera`` directory.
 
-    ``hiera_yaml`` is the content of the node's ``hiera.yaml``, if any. Before any plugin task runs, Fuel creates
-    ``/etc/hiera`` and changes ``hiera.yaml`` to point to it instead of the package default. If ``hiera.yaml`` does not
-    point there yet, the node has not been deployed, and the error is a ``NotDeployedError``.
+    ``hiera_yaml`` is the content of the node's ``hiera.yaml``, if any. During a deployment, Fuel creates ``/etc/hiera``
+    and sets it as the data directory in ``hiera.yaml`` before any plugin task runs. If ``hiera.yaml`` does not refer to
+    ``/etc/hiera``, the node has not been deployed yet, so the error is a ``NotDeployedError``.
     """
     is_configured = re.search(rf"datadir\W+{HIERA_DIR}\b".encode(), hiera_yaml or b"")
     error_type = NodeError if is_configured else NotDeployedError
@@ -310,7 +310,7 @@ def build_file_too_large_error(max_bytes: int) -> NodeFileError:
 
 
 def build_node_too_large_error(max_bytes: int) -> NodeFileError:
-    """Return the error for a file that takes a node's files over their total size limit."""
+    """Return the error to report when the combined size of a node's files exceeds the limit."""
     return NodeFileError(f"the file was not read, because the node's files exceed {max_bytes} bytes in total")
 
 

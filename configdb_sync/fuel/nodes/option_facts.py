@@ -4,7 +4,7 @@ An option belongs to a *target file*, such as ``nova.conf`` for ``nova_config``,
 configuration files too. In this module, a *reader* is a running daemon that reads the target file, and a *title* is an
 option name in ``SECTION/OPTION`` form.
 
-``OptionFacts`` determines the effective value in the same way as oslo.config. Of the daemon's files that set the
+``OptionFacts`` determines the effective value in the same way as oslo.config. If several of a daemon's files set the
 option, the last file takes precedence. Within that file, the current option name takes precedence over deprecated
 names.
 """
@@ -57,8 +57,9 @@ class OptionFacts:
 
     Attributes:
         title: The option name in ``SECTION/OPTION`` form.
-        file: The option's target file, such as ``nova.conf``. Its list of daemons omits those that are known not to use
-            the option. None if the node was not queried, did not reply, or does not have the file.
+        file: The configuration file that the option belongs to, such as ``nova.conf``. Daemons that are known not to
+            use the option are omitted from ``file.readers``. None if the node was not queried, did not reply, or does
+            not have the file.
         problem: The reason why the node or the service could not be queried.
         lacks_file: Whether the node reported that the file does not exist.
     """
@@ -76,12 +77,12 @@ class OptionFacts:
 
     @property
     def lines(self) -> dict[str, tuple[str, ...]]:
-        """The option's values in the target file, keyed by the current or deprecated name that sets them."""
+        """The option's values in its configuration file, keyed by option name (current or deprecated)."""
         return {lines.title: lines.texts for lines in self.list_lines(None)}
 
     @property
     def texts(self) -> tuple[str, ...]:
-        """The values that the target file assigns to ``title``, ignoring the option's other names."""
+        """The values that the option's configuration file sets under the name ``title``, excluding any aliases."""
         return self.lines.get(self.title, ())
 
     @property
@@ -91,20 +92,21 @@ class OptionFacts:
 
     @property
     def readers(self) -> tuple[Daemon, ...]:
-        """The running daemons that read the target file and may use the option."""
+        """The running daemons that read the option's configuration file and may use the option."""
         return self.file.readers if self.file else ()
 
     def list_lines(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
         """Return the lines that set the option in a daemon's configuration files, highest precedence first.
 
-        If ``reader`` is None, only the option's target file is searched.
+        If ``reader`` is None, only the file that the option belongs to (``self.file``) is searched. ``planned``
+        contains values that are about to be written.
         """
         return [lines for lines in self._iter_places(reader, planned) if lines.texts]
 
     def find_shadowing_lines(self, reader: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
-        """Return the lines that shadow the target file's value for a daemon, or None if it is not shadowed.
+        """Return the lines that cause a daemon to ignore the option's value in ``self.file``, or None.
 
-        A value can be shadowed by a file that the daemon reads later, or by a newer name of the same option.
+        Such lines are either in a file that the daemon reads later, or use a newer name for the same option.
         """
         for lines in () if self.description.is_repeatable else self._iter_places(reader, planned):
             if self.file and (lines.path, lines.title) == (self.file.own.path, self.title):
@@ -122,7 +124,8 @@ class OptionFacts:
     def common_reader(self) -> Daemon | None:
         """A representative daemon, if all running daemons read the same value for the option.
 
-        This is None if the values differ or no daemon is running. The value in the target file is then used instead.
+        This is None if the values differ or no daemon is running. In that case, ``value`` considers only the file that
+        the option belongs to.
         """
         values = [self.find_value(reader) for reader in self.readers]
         return self.readers[0] if values and values.count(values[0]) == len(values) else None
@@ -144,8 +147,8 @@ class OptionFacts:
     def find_value(self, reader: Daemon | None) -> JsonOrAbsent:
         """Return the unmasked option value that a daemon reads, or the default if the option is not set.
 
-        If ``reader`` is None, only the target file is considered. If several lines apply, as with a repeatable option,
-        the result is a list.
+        If ``reader`` is None, only the file that the option belongs to (``self.file``) is considered. If several lines
+        apply, as with a repeatable option, the result is a list.
         """
         places = self.list_lines(reader)
         if not places:
@@ -160,7 +163,10 @@ OptionInspection: TypeAlias = dict[str, dict[OptionQuery, OptionFacts]]
 
 
 def parse_texts(texts: Sequence[str]) -> Json:
-    """Parse the values from an option's lines. Return None for no lines, one value for one line, or else a list."""
+    """Parse an option's values, given one string per configuration line.
+
+    Return a single value for one line, a list for several lines, and None if there are no lines.
+    """
     values = list(map(_parse_text, texts))
     return values if len(values) > 1 else next(iter(values), None)
 
@@ -179,7 +185,7 @@ def _parse_text(text: str) -> Json:
 
 
 def build_failed_inspection(queries: OptionQueries, problem: str) -> OptionInspection:
-    """Return inspection results that report ``problem`` for every option, for nodes that cannot be queried."""
+    """Return placeholder results for use when the nodes cannot be queried. Every option reports ``problem``."""
     return {
         node_id: dict.fromkeys(node_queries, OptionFacts(problem=problem)) for node_id, node_queries in queries.items()
     }
@@ -199,7 +205,8 @@ class OptionInspector:
         """Return the current values and the definitions of options on the nodes.
 
         The configuration files are read first, on every node. This is fast, and shows which nodes respond and have the
-        service installed. The definitions are then loaded from only one node for each combination of file and roles.
+        service installed. The definitions are loaded next. If several nodes have the same file and the same roles, only
+        one of these nodes is queried.
 
         Errors are reported in ``OptionFacts.problem`` instead of being raised.
         """
@@ -214,8 +221,8 @@ class OptionInspector:
         """Return the current option values by node ID, omitting options whose configuration file does not exist.
 
         This normally takes one request per node. An option's definition is loaded only if another of the daemon's files
-        also sets the option, because the option type determines whether the second value replaces or extends the first.
-        Raises ``BusError``.
+        also sets the option. In that case, the option's type determines whether the second value replaces or extends
+        the first. Raises ``BusError``.
         """
 
         def needs_description(query: OptionQuery, facts: OptionFacts) -> bool:

@@ -54,7 +54,7 @@ class PacemakerState:
         is_member: Whether this node is online, has quorum and is not in standby.
         pids: Maps each known program that runs on this node to the ID of its oldest process.
         dependencies: Pairs of resource IDs. Stopping the first resource may also stop the second.
-        bans: Maps each resource that is permanently banned from this node to the ID of the constraint that bans it.
+        bans: The IDs of the constraints that permanently ban resources from this node, keyed by resource.
     """
 
     node: str
@@ -65,7 +65,10 @@ class PacemakerState:
     bans: Mapping[str, str]
 
     def is_started(self, resource: PacemakerResource) -> bool:
-        """Return whether a resource is running. A clone must run on this node, and other resources on any node."""
+        """Return whether a resource is running.
+
+        A cloned resource is considered running only if it runs on this node. Any other resource may run on any node.
+        """
         return self.node in resource.nodes if resource.clone else bool(resource.nodes)
 
     def find_dependent_programs(self, resource: PacemakerResource) -> set[str]:
@@ -78,7 +81,7 @@ class PacemakerState:
 
 
 def get_resource_program(primitive: str) -> str:
-    """Return the name of the daemon that one of Fuel's primitives runs."""
+    """Return the name of the daemon that is managed by a Pacemaker primitive in a Fuel cluster."""
     return _PROGRAMS.get(primitive, primitive.removeprefix("p_"))
 
 

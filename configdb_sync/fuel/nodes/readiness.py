@@ -21,7 +21,7 @@ These items can disappear from a healthy node, because users can delete them and
 
 
 class ProbedApi(NamedTuple):
-    """An HTTP API that Fuel deploys and the health checks probe.
+    """An HTTP API to probe during health checks.
 
     Attributes:
         name: The API's name in the health item, such as ``glance-api`` in ``api:glance-api``.

@@ -52,7 +52,8 @@ class Daemon(msgspec.Struct, frozen=True):
     """A running daemon, including its worker processes.
 
     Attributes:
-        name: The name to restart the daemon by: its Upstart or systemd job if it has one, and otherwise ``program``.
+        name: The name that is used to restart the daemon. This is its Upstart or systemd job, or ``program`` if it has
+            no job.
         program: The daemon's name in the process list.
         paths: The daemon's configuration files, in command-line order. Later files take precedence.
         changed_paths: The configuration files that have changed since the daemon started.
@@ -99,11 +100,14 @@ class ServiceFile(msgspec.Struct, frozen=True):
 
     @property
     def problems(self) -> list[str]:
-        """The errors in this file and the daemons' other files that would prevent a daemon from starting."""
+        """The errors that would prevent a daemon from starting, in this file or any other file that it reads."""
         return [source.problem for source in (self.own, *self.others) if source.problem]
 
     def list_sources(self, reader: Daemon | None) -> list[OptionSource]:
-        """Return a daemon's configuration files, highest precedence first, or only this file for None."""
+        """Return a daemon's configuration files, highest precedence first.
+
+        If ``reader`` is None, the result contains only this file.
+        """
         sources = {source.path: source for source in (self.own, *self.others)}
         return [sources[path] for path in reversed(reader.paths)] if reader else [self.own]
 
@@ -126,7 +130,7 @@ class ServiceFile(msgspec.Struct, frozen=True):
 
 
 def group_titles(options: Iterable[OptionName]) -> dict[str, list[str]]:
-    """Group option titles by resource type."""
+    """Group ``SECTION/OPTION`` names by Puppet resource type, such as ``nova_config``."""
     titles = defaultdict(list)
     for resource_type, title in sorted(options):
         titles[resource_type].append(title)
@@ -134,7 +138,10 @@ def group_titles(options: Iterable[OptionName]) -> dict[str, list[str]]:
 
 
 def build_request(titles: Mapping[str, Collection[str]]) -> dict[str, Any]:
-    """Return the request fields that all file actions share. ``titles`` lists option titles by resource type."""
+    """Return the fields that are common to all requests for reading or editing configuration files.
+
+    ``titles`` maps each resource type to a collection of ``SECTION/OPTION`` names.
+    """
     files = {}
     for resource_type, names in titles.items():
         file = OPTION_FILES[resource_type]

@@ -85,7 +85,7 @@ class NodeServices:
 
     @property
     def long_timeout(self) -> float:
-        """The time limit for the slowest commands, Puppet runs and restarts, in seconds."""
+        """The time limit, in seconds, for slow commands (Puppet runs and service restarts)."""
         return max(self.timeout, _MIN_TIMEOUT_SECONDS)
 
     def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
@@ -164,8 +164,9 @@ class NodeServices:
         """Back up configuration files on the nodes for ``restore_files``, and delete the previous backups (U40).
 
         Args:
-            titles: The files to back up, by node ID and resource type. Each value lists the options that still have
-                their original values. ``write_options`` can later revert these options from the new backup.
+            titles: The files to back up, by node ID and resource type. Each file maps to the names of the options that
+                have not been edited yet. The new backup preserves their original values, so that ``write_options`` can
+                revert them later.
             originals: The options whose existing backups must not be deleted, by node ID.
         """
         arguments = {}
@@ -193,7 +194,7 @@ class NodeServices:
         return self._run("python", arguments, _parse_success, self.timeout)
 
     def check_list_support(self, node_ids: Collection[str], resource_type: str) -> dict[str, bool | NodeError]:
-        """Return whether each node's Puppet can write several lines for one option of a resource type."""
+        """Return whether each node's Puppet supports multi-valued options (one line per value) for a resource type."""
         arguments = dict.fromkeys(node_ids, (resource_type,))
         return self._run("options-lists", arguments, lambda _, lines: lines == ["all"], self.timeout)
 

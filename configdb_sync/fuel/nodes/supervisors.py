@@ -18,7 +18,9 @@ SUPERVISOR_CHECKS: Mapping[str, Sequence[str]] = {"pacemaker": (), "apache": ("0
 
 
 def plan_restart(programs: Collection[str], outputs: Mapping[str, CommandOutput]) -> list[str]:
-    """Return the steps for ``restart.sh``, given the outputs of ``SUPERVISOR_CHECKS``.
+    """Return the arguments that tell ``restart.sh`` how to restart each program.
+
+    ``outputs`` contains the results of ``SUPERVISOR_CHECKS``, which list the programs that Pacemaker and Apache run.
 
     Raises:
         NodeError: A supervisor does not respond, or a Pacemaker constraint bans a program from the node.

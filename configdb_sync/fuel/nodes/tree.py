@@ -1,8 +1,8 @@
 """Resolves paths inside a node's directory tree without ever opening anything outside it.
 
 Paths are walked one component at a time on open descriptors. Symlinks are resolved here instead of by the kernel, and
-``..`` returns to the previous descriptor. Neither symlinks, ``..`` nor concurrent renames can therefore escape the
-tree; at worst, the walk fails.
+``..`` returns to the previous descriptor. As a result, a path cannot escape the tree through a symlink, ``..`` or a
+concurrent rename. At worst, the lookup fails.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class NodeTree:
         """Resolve an absolute node path, following symlinks. The parent directory stays open within the context.
 
         A regular file that contains only a path is followed like a symlink, because some copy tools flatten symlinks
-        that way. Raises ``OSError`` with ENOENT for a missing parent directory, ELOOP, ENOTDIR or EACCES.
+        that way. Raises ``OSError`` with ENOENT (a parent directory is missing), ELOOP, ENOTDIR or EACCES.
         """
         with _DirectoryStack(self._root_fd) as stack:
             resolved = _resolve_path(stack, path)

@@ -58,8 +58,8 @@ def open_regular_file(resolved: ResolvedPath) -> Iterator[int]:
 def read_stable_content(descriptor: int, max_bytes: int) -> tuple[bytes, os.stat_result]:
     """Return the content and ``stat`` result of an open regular file.
 
-    Raises ``NodeFileError`` if it is larger than ``max_bytes`` bytes or is being written in place, as Astute's
-    ``uploadfile`` agent does.
+    Raises ``NodeFileError`` if the file is larger than ``max_bytes`` or is being modified during the read. This can
+    happen because Astute's ``uploadfile`` agent writes files in place.
     """
     for _ in range(_READ_ATTEMPTS):
         stat_before = os.fstat(descriptor)

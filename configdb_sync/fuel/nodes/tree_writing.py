@@ -42,7 +42,7 @@ _CONTENT_BOUND_XATTRS = frozenset({"security.ima", "security.evm", "security.cap
 
 @dataclass(frozen=True)
 class OpenFile:
-    """A file that stays open while it is replaced, with its ``stat`` result and digest from when it was read."""
+    """An open file that is about to be replaced. Its ``stat`` result and digest were recorded when it was read."""
 
     descriptor: int
     name: str
@@ -57,7 +57,9 @@ def inspect_file(descriptor: int, name: str, max_bytes: int) -> OpenFile:
 
 
 def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
-    """Replace a file's content, preserving owner, group, mode and labels, and return the new ``stat`` result.
+    """Replace a file's content and return the new ``stat`` result.
+
+    The owner, group, mode and extended attributes are preserved.
 
     Raises ``FileChangedError`` if the file has changed since it was inspected, and ``NodeFileError`` or ``OSError`` for
     other failures. The old file is then intact and the temporary file is removed.
@@ -106,11 +108,11 @@ def remove(dir_fd: int, open_file: OpenFile) -> None:
 
 
 def remove_stale_temp_files(dir_fd: int, now: float, target_stat: os.stat_result | None) -> None:
-    """Remove temporary files that killed runs left behind. ``now`` is the Unix time.
+    """Remove temporary files left behind by processes that were killed. ``now`` is the Unix time.
 
-    A temporary file is removed once it is older than ``STALE_TEMP_FILE_SECONDS``, or immediately if it is a hard link
-    to ``target_stat``, which happens when ``create`` is killed before its last step. Failures are ignored, because
-    leftover files are harmless.
+    A temporary file is removed once it is older than ``STALE_TEMP_FILE_SECONDS``. It is removed immediately if it is a
+    hard link to the file that ``target_stat`` describes. Such a link remains if ``create`` is killed before its last
+    step. Failures are ignored, because leftover files are harmless.
     """
     for name in os.listdir(dir_fd):
         if not _TEMP_NAME_PATTERN.fullmatch(name):
@@ -125,8 +127,9 @@ def remove_stale_temp_files(dir_fd: int, now: float, target_stat: os.stat_result
 def create_directories(tree: NodeTree, path: str, check_writable: Callable[[str], None]) -> None:
     """Create the missing parent directories of ``path``, each with the owner, group and mode of its parent.
 
-    ``check_writable`` is called with each new directory's absolute path and raises to prevent its creation. Raises
-    ``NodeFileError`` if a parent exists but is not a directory, and ``OSError`` for other failures.
+    ``check_writable`` is called with each new directory's absolute path, and can raise an exception to prevent the
+    directory from being created. Raises ``NodeFileError`` if a parent exists but is not a directory, and ``OSError``
+    for other failures.
     """
     for parent in _list_parents(path):
         with tree.resolve(parent) as resolved:
@@ -139,7 +142,7 @@ def create_directories(tree: NodeTree, path: str, check_writable: Callable[[str]
 
 
 def prune_directories(tree: NodeTree, path: str) -> None:
-    """Remove the parent directories of ``path`` that we created and that are now empty."""
+    """Remove the empty parent directories of ``path``, but only if configdb-sync created them."""
     for parent in reversed(_list_parents(path)):
         try:
             with tree.resolve(parent) as resolved:

@@ -21,8 +21,8 @@ class WritablePaths:
 
     Attributes:
         paths: Files at or below these paths may be written.
-        role_patterns: The entries that contain a role placeholder, as (prefix, suffix) pairs. A matching file may be
-            written only if ``ASTUTE_LINK`` points to it.
+        role_patterns: The entries that contain a placeholder for a node role, each split into the text before and after
+            the placeholder. A matching file may be written only if the ``/etc/astute.yaml`` symlink points to it.
         setting: All entries of the setting, for display.
     """
 
@@ -31,11 +31,15 @@ class WritablePaths:
     setting: tuple[str, ...] = ()
 
     def allows(self, target: str) -> bool:
-        """Return whether the resolved path ``target`` may always be written."""
+        """Return whether the resolved path ``target`` may be written, regardless of where ``ASTUTE_LINK`` points."""
         return any(target == path or target.startswith(f"{path}/") for path in self.paths)
 
     def allows_via_astute_link(self, target: str) -> bool:
-        """Return whether ``target`` may be written provided that ``ASTUTE_LINK`` points to it."""
+        """Return whether ``target`` matches one of ``role_patterns``.
+
+        Such a file may be written only if the ``/etc/astute.yaml`` symlink points to it. The caller must check the
+        symlink.
+        """
         return any(
             len(target) > len(prefix) + len(suffix)
             and target.startswith(prefix)
@@ -59,7 +63,9 @@ class WritablePaths:
 
 
 def parse_writable_setting(setting: Sequence[str] = DEFAULT_WRITABLE, env: int | None = None) -> WritablePaths:
-    """Parse the ``writable`` setting. Entries that contain the environment ID are dropped if ``env`` is None.
+    """Parse the ``writable`` setting.
+
+    ``env`` replaces the environment ID placeholder. If ``env`` is None, entries with that placeholder are omitted.
 
     Raises ``SettingsError`` for an invalid entry.
     """

@@ -40,8 +40,9 @@ def build_page_url(base_url: str, env: int) -> str:
 def update_link(client: NailgunClient, env: int, base_url: str | None, finding_count: int | None = None) -> bool:
     """Point the dashboard link at the service at ``base_url``, or remove the link if ``base_url`` is None.
 
-    ``finding_count`` is the number of open findings to mention in the description; None keeps the description. Returns
-    whether anything changed. Raises ``NailgunError``, ``AccessError`` or ``EnvironmentMismatchError``.
+    ``finding_count`` is the number of open findings to mention in the link's description. If it is None, the
+    description is left unchanged. Returns whether anything changed. Raises ``NailgunError``, ``AccessError`` or
+    ``EnvironmentMismatchError``.
     """
     links = [link for link in client.list_links(env) if link.title == TITLE]
     if base_url is None:

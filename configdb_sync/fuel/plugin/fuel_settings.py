@@ -73,7 +73,9 @@ class Master:
         return next((self.root / candidate for candidate in candidates if (self.root / candidate).is_file()), None)
 
     def read_environment(self, env: int) -> tuple[PluginSection | None, str | None]:
-        """Return the plugin's settings for an environment (None if it is disabled) and the master's address.
+        """Return the plugin's settings and the master's address from an environment's settings file.
+
+        The settings are None if the plugin is disabled. Both values are None if the file does not exist.
 
         Raises ``SettingsError`` if the file cannot be read.
         """
@@ -110,7 +112,10 @@ class Master:
         return frozenset(str(host).lower() for host in hosts if host)
 
     def read_admin_address(self) -> str | None:
-        """Return the master's address on the admin network, or None unless running as root on a Fuel master."""
+        """Return the master's address on the admin network, or None if it is unavailable.
+
+        The address is available only to root on a Fuel master.
+        """
         path = self.root / _MASTER_CONFIG
         try:
             network = _get_mapping(path, _read_yaml_keys(path, ("ADMIN_NETWORK",)), "ADMIN_NETWORK")
@@ -154,7 +159,10 @@ class Master:
         return parse_optional_setting(str(path), deployment_data, "openstack_version", parse_string)
 
     def list_plugin_scripts(self) -> dict[str, Path]:
-        """Return a mapping from each installed plugin's path on the nodes to its scripts directory on the master."""
+        """Return the ``deployment_scripts`` directory of each plugin that is installed on the master.
+
+        The result is keyed by the corresponding directory on the nodes, below ``/etc/fuel/plugins``.
+        """
         paths = (self.root / _PLUGINS_DIRECTORY).glob("*/deployment_scripts")
         return {f"/etc/fuel/plugins/{path.parent.name}": path for path in paths}
 
@@ -273,10 +281,13 @@ _OPTIONAL_ATTRIBUTE_PARSERS = {
 
 
 def select_attributes(section: PluginSection) -> tuple[dict[str, Any], list[SettingsError]]:
-    """Return the plugin attributes that apply, and the errors for invalid optional attributes (F7).
+    """Filter out unused and invalid plugin attributes, and return an (attributes, errors) pair (F7).
 
-    Invalid optional attributes are omitted from the result. They can occur because the Fuel UI saves hidden form fields
-    without validating them.
+    An attribute is unused if another attribute makes it irrelevant. For example, ``ca_file`` is unused if
+    ``verify_tls`` is false.
+
+    Each invalid optional attribute produces one error. Invalid values can occur because the Fuel UI saves hidden form
+    fields without validating them.
     """
     unused_names = set()
     if section.attributes.get("configdb") == "embedded":
@@ -297,10 +308,13 @@ def select_attributes(section: PluginSection) -> tuple[dict[str, Any], list[Sett
 def build_layer(
     origin: str, attributes: Mapping[str, Any], metadata: Mapping[str, Any], master_ip: Any
 ) -> SettingsLayer:
-    """Convert the plugin's attributes to a settings layer. Empty attributes fall through to the next layer.
+    """Convert the plugin's attributes to a settings layer.
+
+    A layer contains the settings from one source. If an attribute is empty, the value from a lower-priority layer
+    applies.
 
     ``origin`` names the layer in errors. ``master_ip`` is the default host of Keystone and Nailgun. Raises
-    ``SettingsError`` for an invalid attribute; the settings themselves are validated when the layers are read.
+    ``SettingsError`` for an invalid attribute. The resulting settings are validated later, when the layers are read.
     """
     parse_optional = partial(parse_optional_setting, origin)
     verify_tls = parse_optional(attributes, "verify_tls", parsers.parse_bool)
@@ -407,7 +421,7 @@ def load_plugin_layers(
 
 
 def add_client_credentials(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:
-    """Return the settings with the ``fuel`` client's credentials and the master's URLs as defaults (F7).
+    """Fill in missing settings with the ``fuel`` client's credentials and the master's URLs (F7).
 
     No defaults are added if the settings point to Keystone or Nailgun on another machine, because the credentials must
     not be sent there.
@@ -463,7 +477,9 @@ def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str
 
 
 def drop_nailgun_without_credentials(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
-    """Unset the Nailgun URL if it only comes from the plugin and there are no credentials.
+    """Unset the Nailgun URL if no credentials are configured.
+
+    This applies only to a URL from the plugin's settings (``layers``). A URL from any other source is kept.
 
     Nailgun on a master always requires credentials, but the embedded ConfigDB can still be used without them.
     """

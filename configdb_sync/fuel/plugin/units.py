@@ -31,7 +31,7 @@ def render_timer_drop_in(interval_seconds: float) -> str:
 
 
 def compute_fingerprint(secret_key: bytes, config: Mapping[str, Any], file_contents: Mapping[str, bytes]) -> str:
-    """Return a digest of a service's configuration and of the contents of the files that it refers to.
+    """Return a digest of a service's configuration, including the contents of any referenced files.
 
     The digest is keyed with a secret, because a password could be guessed from a plain hash.
     """
@@ -69,7 +69,7 @@ class DesiredUnitState:
 
 
 class UnitStep(StrEnum):
-    """A change to a unit. Members are listed in the order in which they run."""
+    """An action to perform on a systemd unit. The actions run in the order in which they are defined here."""
 
     WRITE = "write"
     REMOVE = "remove"

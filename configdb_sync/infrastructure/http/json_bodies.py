@@ -73,7 +73,8 @@ def convert(body: Json, target_type: type[T]) -> T:
 def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:
     """Return the server's error message, shortened, or an empty string if the response has no useful message.
 
-    The server may echo the request, so words that occur in ``secrets`` (the request body) or in ``token`` are masked.
+    The server may echo the request, including secrets. A word in the message is therefore masked if it also occurs in
+    ``token`` or in the request body, which is passed as ``secrets``.
     """
     try:
         # The content type is ignored, because Nailgun labels its JSON errors as HTML.

@@ -43,10 +43,11 @@ class ApiCall:
         idempotent: The request can safely be sent twice.
         creates: The request creates an object. It is retried only if the server reported a failure and ``is_applied``
             confirms that the object does not exist.
-        retry_on_conflict: A 409 indicates a concurrent writer, not an existing object.
+        retry_on_conflict: Whether to retry after HTTP 409. Set this if a 409 means that another client wrote
+            concurrently, rather than that the object already exists.
         accept: Statuses other than 2xx that the caller handles.
-        is_applied: Checks whether the change took effect after an attempt with an unknown outcome. If it raises
-            ``ConfigDBError``, the attempt's error is raised instead.
+        is_applied: A function that checks whether the change took effect. It is called after an attempt with an unknown
+            outcome. If it raises ``ConfigDBError``, the caller receives the error from the original attempt.
         confidential: Errors must not show values from the body, even if the server echoes them.
     """
 
@@ -129,7 +130,7 @@ def may_have_taken_effect(status: int | None) -> bool:
 
 
 def parse_retry_after(header: str | None, now: datetime) -> float | None:
-    """Parse a ``Retry-After`` header, a number or an HTTP date, into seconds. Return None if it is invalid."""
+    """Convert a ``Retry-After`` header (a number or an HTTP date) to seconds. Return None if it is invalid."""
     text = (header or "").strip()
     if text.isascii() and text.isdigit():
         return float(text[:9])  # nine digits are already decades
@@ -155,7 +156,8 @@ class ApiSession:
         load_keystone_session: Returns a source of Keystone tokens. It is called only if ``token`` is None and the
             server requests Keystone authentication, so other servers never receive a Keystone token.
         write_headers: Added to all requests except GET and HEAD.
-        resolve_redirect: Takes the request path and the ``Location`` of a 308. Returns the path to follow, or None.
+        resolve_redirect: A function that receives the request path and the ``Location`` header of an HTTP 308 response.
+            It returns the path to follow, or None.
     """
 
     def __init__(
@@ -237,7 +239,10 @@ class ApiSession:
         parse: Callable[[Json], T],
         loads: Callable[[bytes], Json] = jsonvalues.loads,
     ) -> T:
-        """Decode a response and apply ``parse``. A ``ValueError`` from either becomes ``UnexpectedResponseError``."""
+        """Decode a response's JSON body and pass it to ``parse``.
+
+        Raises ``UnexpectedResponseError`` if decoding or parsing raises ``ValueError``.
+        """
         try:
             return parse(json_bodies.decode(response, loads))
         except ValueError as error:

@@ -18,7 +18,7 @@ class TimeoutBreaker:
     Attributes:
         has_timed_out: An event that is set on the first timeout. All transports that share the event then stop sending
             requests.
-        timeout: The number of seconds after which a failed request is treated as a timeout. Quicker failures are
+        timeout: A failed request is treated as a timeout if it took at least this many seconds. Quicker failures are
             typical of a restarting or busy server, and do not prevent further requests.
     """
 

@@ -262,7 +262,7 @@ def _load_plugin(cloud: clouds.Cloud) -> BaseIdentityPlugin:
 
 
 def build_discovery_url(url: str) -> str:
-    """Return the URL for version discovery, with a trailing slash unless it includes a version.
+    """Return the URL for version discovery. A trailing slash is added unless the URL includes an API version.
 
     Fuel's web server serves ``/keystone/`` but not ``/keystone``.
     """

@@ -55,7 +55,9 @@ class RegistrationStep:
 
 
 def register(keystone: KeystoneSession, registration: Registration) -> Iterator[RegistrationStep]:
-    """Create or update the resources, yielding a step for each. All lookups happen before the first change.
+    """Create or update ConfigDB's Keystone resources, and yield a ``RegistrationStep`` for each resource.
+
+    All lookups are performed before the first change is made.
 
     Raises ``SettingsError``, ``AccessError``, ``NotFoundError``, ``UnavailableError`` or ``UnexpectedResponseError``.
     """
@@ -107,7 +109,9 @@ def list_endpoint_urls(keystone: KeystoneSession) -> set[str]:
 
 
 def unregister(keystone: KeystoneSession, endpoint_urls: Collection[str]) -> None:
-    """Delete the ConfigDB endpoints with the given URLs, and also their service if it has no other endpoints.
+    """Delete the ConfigDB endpoints with the given URLs.
+
+    The Keystone service is also deleted if it has no endpoints left.
 
     Raises the same errors as ``register``.
     """

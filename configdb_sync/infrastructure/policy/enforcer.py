@@ -54,7 +54,7 @@ class Policy:
         self._checked_at = clock.monotonic()
 
     def needs_ownership(self, rule: str) -> bool:
-        """Return whether a rule depends on the caller being a user of the tenant."""
+        """Return whether a policy rule checks that the caller belongs to the requested tenant."""
         return rule in self._get_rules().ownership_rules
 
     def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool = False, environment: int | None = None) -> bool:

@@ -54,7 +54,8 @@ _Problem = tuple[int, str]
 def render_sample(namespace: str) -> str:
     """Return a policy file with all default rules commented out.
 
-    ``namespace`` is the name of an ``oslo.policy.policies`` entry point, which adds the services' routes to the rules.
+    ``namespace`` is the name of an ``oslo.policy.policies`` entry point. The entry point provides the rules, together
+    with the API routes that they protect.
     """
     with contextlib.redirect_stdout(io.StringIO()) as sample:
         generator.generate_sample(["--namespace", namespace], cfg.ConfigOpts())
@@ -211,7 +212,7 @@ def _iter_ineffective_rules(
 
 
 def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
-    """Return the rules that depend, directly or indirectly, on the caller being a user of the tenant."""
+    """Return the rules that check, directly or indirectly, whether the caller belongs to the requested tenant."""
     direct_rules = {OWN_TENANT_RULE, *(name for name, check in checks_by_rule.items() if "%(own)s" in check)}
     return frozenset(
         name for name in checks_by_rule if direct_rules & {name, *find_referenced_rules(checks_by_rule, name)}

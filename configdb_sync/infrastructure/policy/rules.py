@@ -118,7 +118,10 @@ _ROUTE_RULES = (
 
 
 def build_default_rules(admin_role: str = "admin", read_role: str | None = None) -> list[DefaultRule]:
-    """Return the default policy rules, which accept a role only if it is held on an operator project (T16).
+    """Return the default policy rules (T16).
+
+    A role grants access only if it is assigned on the service's own Keystone project, or on a project listed in
+    ``--operator-projects``.
 
     Raises ``SettingsError`` if a role's name cannot be written in a rule.
     """

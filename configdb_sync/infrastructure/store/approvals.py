@@ -3,9 +3,9 @@
 When a sync withholds changes, it prints a digest that identifies the exact set of changes, including the document
 contents before and after. The operator approves the changes by their digest.
 
-Each change is removed from the approval when it is applied. The approval is fully consumed at the end of a sync that
-processed all of its changes. An approval expires after a number of syncs rather than after a period of time, because
-the clock may be wrong.
+Once a sync has applied a change, that change is removed from the approval. When no changes remain, the approval is
+*consumed* and cannot be used again. An approval expires after a number of syncs rather than after a period of time,
+because the clock may be wrong.
 """
 
 from __future__ import annotations
@@ -77,7 +77,11 @@ def decode_changes(body: bytes) -> tuple[UnsafeChange, ...]:
 
 
 class ApprovedChanges(NamedTuple):
-    """The approved changes. ``unmatched_digests`` are approved digests that no sync has reported yet."""
+    """The unsafe changes that the operator has approved.
+
+    ``unmatched_digests`` contains approved digests whose changes are still unknown, because no sync has reported them
+    yet.
+    """
 
     changes: frozenset[UnsafeChange] = frozenset()
     unmatched_digests: frozenset[str] = frozenset()
@@ -119,11 +123,12 @@ class Approvals:
         self._database.write(record_and_expire)
 
     def record_planned(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
-        """Record the unsafe changes that the watcher has found and reported with a digest.
+        """Record the unsafe changes that the watcher has found, so that the operator can approve them by their digest.
 
-        Storing the individual changes lets an approval of the digest also apply to a sync that makes only some of the
-        changes. The new entry replaces the entry from the previous watch cycle, unless that entry was approved. Unlike
-        a sync, this call does not bring approvals closer to expiry.
+        The changes are stored individually, so the approval is valid even if a later sync makes only some of them. They
+        replace the changes from the previous watch cycle, unless those changes were approved.
+
+        Approvals expire after a number of syncs. This call does not count as a sync.
         """
         is_from_previous_cycle = sa.and_(
             WITHHELD.c.environment == environment_id, WITHHELD.c.run.is_(None), WITHHELD.c.approved_at.is_(None)
@@ -208,7 +213,10 @@ class Approvals:
         return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
 
     def attach_changes(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
-        """Record the changes for a digest that was approved before any sync reported it."""
+        """Store the list of changes in an approval that so far contains only their digest.
+
+        This is needed if the operator approved the digest before any sync had reported the changes.
+        """
         digest = hash_unsafe_changes(changes)
         values = {"environment": environment_id, "changes": encode_changes(changes)}
         self._database.write(

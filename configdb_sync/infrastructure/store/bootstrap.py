@@ -100,7 +100,7 @@ def open_and_migrate(
 
 
 def lock_schema(connection: Connection) -> None:
-    """Acquire the lock for schema changes until the transaction ends."""
+    """Acquire the lock for schema changes. The lock is held until the transaction ends."""
     if connection.dialect.name == "postgresql":
         connection.execute(sa.text("SET LOCAL lock_timeout = 0"))  # another process's migration may take long
         connection.execute(sa.text("SELECT pg_advisory_xact_lock(:key)"), {"key": _SCHEMA_LOCK_KEY})

@@ -74,9 +74,9 @@ class ColumnCipher:
         return self.keyring.decrypt(stored_value, self.description)
 
     def derive_address(self, digest: str) -> str:
-        """Return the address for a blob with this SHA-256 digest.
+        """Return the ID (address) under which a blob is stored, given the SHA-256 digest of its content.
 
-        With encryption enabled, this is an HMAC of the digest.
+        The address is an HMAC of the digest if encryption is enabled, and otherwise the digest itself.
         """
         if not self.enabled:
             return digest
@@ -97,7 +97,7 @@ _KEYED_PREFIX = "k"
 
 
 def is_keyed(address: str) -> bool:
-    """Return whether a blob's address is an HMAC under an encryption key, rather than a plain digest."""
+    """Return whether a blob's ID (address) is an HMAC, as in an encrypted database, rather than a plain digest."""
     return address.startswith(_KEYED_PREFIX)
 
 
@@ -208,14 +208,18 @@ class EncryptedTable:
 
     @property
     def secret_columns(self) -> Sequence[sa.Column[Any]]:
-        """The columns that reveal data in an unencrypted database: ``encrypted_columns`` and content addresses."""
+        """The columns that can reveal secrets if the database is not encrypted.
+
+        These are ``encrypted_columns`` and any columns that contain hashes of row contents.
+        """
         addresses = () if self.update_references is None else (*self.table.primary_key, *self.references)
         return [*self.encrypted_columns, *addresses]
 
     def build_address_filters(self, *, keyed: bool) -> Sequence[sa.ColumnElement[bool]]:
-        """Return the conditions that select rows with HMAC addresses if ``keyed``, and plain digests otherwise.
+        """Return SQL conditions that select rows by the kind of content hash in their primary key.
 
-        The result is empty if the table is not content-addressed.
+        If ``keyed`` is true, the conditions match HMACs. Otherwise, they match plain digests. The result is empty if
+        the table's primary key is not a content hash.
         """
         if self.update_references is None:
             return []

@@ -99,7 +99,7 @@ def with_key_file(url_text: str, path: Path | None) -> str:
 
 
 def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
-    """Return a URL without its ``key_file`` parameter, and the path from that parameter."""
+    """Remove the ``key_file`` parameter from a database URL, and return a (URL, key file path) pair."""
     value = url.query.get(_KEY_FILE_PARAMETER)
     if value is None:
         return url, None
@@ -137,10 +137,10 @@ def build_connect_args(url: sqlalchemy.URL) -> dict[str, Any]:
 
 
 def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engine:
-    """Create an engine with a pool of ``pool_size``, which can grow to twice that size.
+    """Create an engine with a pool of ``pool_size`` connections. The pool can grow to twice that size.
 
-    Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created. This function
-    and the engine raise ``DamagedDatabaseError`` for a damaged database (R8).
+    Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created. This function and the
+    engine raise ``DamagedDatabaseError`` for a damaged database (R8).
     """
     is_postgresql = url.get_backend_name() == "postgresql"
     if is_postgresql:

@@ -70,7 +70,9 @@ def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tu
 
 
 def delete_stored_diffs(database: Database, environment_id: int, data_sources: Collection[str]) -> None:
-    """Delete an environment's sync reports, and the diffs that are stored with findings about ``data_sources``.
+    """Delete an environment's stored sync reports and diffs.
+
+    All sync reports are deleted. A finding's diff is deleted only if the finding concerns one of ``data_sources``.
 
     Reports and diffs may contain secrets, because a value was only masked if it was known to be secret at the time. The
     sync runs and the findings themselves are kept.

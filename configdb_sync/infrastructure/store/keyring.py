@@ -80,7 +80,7 @@ def parse_encryption_key(encoded_key: bytes) -> EncryptionKey:
 
 
 class Keyring:
-    """The keys of one file, which is reloaded when it changes. Thread-safe."""
+    """The encryption keys from a key file. They are reloaded when the file changes. Thread-safe."""
 
     def __init__(self, path: Path) -> None:
         """Load the keys. Raises ``SettingsError`` if the file is unreadable, is not private, or has no keys."""
@@ -129,7 +129,11 @@ class Keyring:
             ) from None
 
     def derive_address(self, digest: str) -> str:
-        """Return a blob's address under the primary key. ``digest`` is the SHA-256 of its content."""
+        """Return the ID (address) under which a blob is stored in an encrypted database.
+
+        ``digest`` is the SHA-256 of the blob's content. The ID is an HMAC of the digest, and depends on the primary
+        encryption key.
+        """
         mac = hmac.new(self.primary.address_key, digest.encode("ascii"), "sha256").hexdigest()
         return f"k{mac[:63]}"  # "k" marks a keyed address, which must be as long as a plain one
 
@@ -237,7 +241,8 @@ def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> Path:
     """Move a key out of the key file into a separate file, and return the path of that file.
 
     ``check_unused`` is called first, and raises an exception if the key is still in use. The key is moved rather than
-    deleted, because backups or other state directories that share the key file may still need it (R8).
+    deleted, because it may still be needed to read backups, or by another state directory that uses the same key file
+    (R8).
 
     Raises ``SettingsError`` if the key is unknown or is the primary key, or if the key file cannot be updated.
     """

@@ -93,7 +93,7 @@ class Lease:
             )
 
     def acquire(self, wait: float) -> None:
-        """Acquire the lease within ``wait`` seconds. Raises a ``BusyError`` that identifies the current holder."""
+        """Acquire the lease within ``wait`` seconds. On timeout, raise a ``BusyError`` that names the holder."""
         deadline = self.clock.monotonic() + wait
         last_holder: LeaseHolder | None = None
         unchanged_since = 0.0
@@ -112,8 +112,8 @@ class Lease:
     def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
         """Try to acquire the lease without waiting. Return None on success, and otherwise the current holder.
 
-        ``stale_holder`` is a holder that has stopped renewing. If the stored row still equals it, the lease is taken
-        over.
+        ``stale_holder`` is the result of an earlier attempt, if that holder appears to have stopped renewing the lease.
+        The lease is taken over if its database row has not changed since that attempt.
         """
         started_at = self.clock.monotonic()
 
@@ -149,7 +149,7 @@ class Lease:
         return current_holder
 
     def renew(self) -> None:
-        """Extend the lease. If another holder has taken it over, ``check`` raises from now on."""
+        """Extend the lease. If another holder has taken it over, later calls to ``check`` raise ``BusyError``."""
         started_at = self.clock.monotonic()
 
         def extend_expiry(connection: Connection) -> int:
@@ -206,7 +206,10 @@ def format_lease_name(environment_id: int) -> str:
 def lock_environment(
     database: Database, directory: Path, environment_id: int, *, holder: str, host: str, wait: float, clock: Clock
 ) -> Iterator[Lease]:
-    """Hold an environment's file lock and lease. Every operation that changes the environment must do this.
+    """Lock an environment for the duration of a ``with`` block.
+
+    Every operation that changes the environment must use this function. It acquires a file lock to exclude local
+    processes, and a database lease to exclude other masters.
 
     Waits up to ``wait`` seconds in total for the two locks, and then raises ``BusyError``.
     """

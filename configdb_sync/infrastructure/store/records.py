@@ -47,8 +47,8 @@ class OverriddenKey:
     Attributes:
         node_value: The base value, which is the value without overrides.
         written_values: The values that configdb-sync has written to the file.
-        unknown_leaves: The nested keys whose base value is uncertain. They contain the value that configdb-sync wrote,
-            but Fuel may have written the same value since (U36).
+        unknown_leaves: The nested keys whose base value is uncertain. Their current value matches the override that
+            configdb-sync wrote, but Fuel may have since set the same value itself (U36).
     """
 
     node_value: JsonOrAbsent
@@ -66,17 +66,17 @@ class Record:
         file_digests: The SHA-256 of the file, or None for a missing file. While a write is unconfirmed, the tuple
             contains both the old and the new digest.
         original_texts: The original text of each key that an override has replaced in the file.
-        marks: The types in the file that JSON cannot represent.
+        marks: A record of the Ruby-only types in the file, such as symbols, which JSON cannot represent.
         created: Whether the file exists only because of an override.
-        ambiguous_keys: The keys whose value is marked in the file as an override, but matches no sync record or
-            override. Every sync examines these keys again.
+        ambiguous_keys: The keys that the file labels as overridden, although their values do not match any sync record
+            or override. Every sync examines these keys again.
         restored: Whether the record comes from a backup, in which case the file may have changed since.
-        values_before_edits: The previous value of each key that was edited outside a deployment and then uploaded
-            (U36).
+        values_before_edits: The values that keys had before they were edited outside a deployment. Only edits that a
+            sync has uploaded are included (U36).
         awaits_regeneration: Whether Fuel has yet to regenerate ``globals``. This is the case when a deployment has
             changed the base files but has not reached the ``main`` stage.
-        has_kept_changes: Whether the file contains changes that were not uploaded, even though the file matches
-            ``file_digests`` (U42).
+        has_kept_changes: Whether a sync left changes in the file without uploading them. If so, the file differs from
+            the uploaded document even when it matches ``file_digests`` (U42).
     """
 
     values_digest: str
@@ -98,7 +98,10 @@ class Record:
 
 
 class NewerRecord(NamedTuple):
-    """A node's most recent sync record for a file, found in another environment or under another source."""
+    """A file's most recent sync record, when that record belongs to a different ``RecordStore``.
+
+    This happens if the node was last synced in another environment, or its files were read from another location.
+    """
 
     record: Record
     is_other_environment: bool
@@ -281,10 +284,11 @@ class RecordStore:
         return {row.data_source: row.body for row in rows}
 
     def load_newer(self, node_id: str) -> dict[str, NewerRecord]:
-        """Return the node's sync records from other environments or sources that are newer than this store's.
+        """Return the node's sync records from other stores, if they are newer than the records in this store.
 
-        If a node moves to another environment or is read from another source, its files still contain the overrides
-        that earlier syncs wrote. The result is keyed by data source.
+        There is one store for each environment and source of node files. The other records matter because a node's
+        files still contain earlier overrides after its environment or source has changed. The result is keyed by data
+        source.
         """
         rows = self._database.read(lambda connection: connection.execute(_SELECT_ALL_RECORDS, {"node": node_id}).all())
         newest_rows = {row.data_source: row for row in rows}
@@ -394,8 +398,8 @@ def _update_rows(connection: Connection, condition: sa.ColumnElement[bool], upda
 def load_environment_records(database: Database, environment_id: int) -> dict[str, dict[str, dict[str, Record]]]:
     """Return all sync records of an environment, as ``result[node ID][source][data source]``.
 
-    The source is the location that the files were read from. A known node without records has an empty mapping for its
-    source.
+    The source is the location that the files were read from. If a node is known but has no records,
+    ``result[node ID][source]`` is empty.
     """
     nodes_query = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment_id)
     records_query = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
@@ -414,7 +418,7 @@ def load_environment_records(database: Database, environment_id: int) -> dict[st
 
 
 def load_edited_keys(database: Database, environment_id: int, node_id: str) -> set[KeyPath]:
-    """Return the keys of a node whose uploaded values come from an edit rather than from a deployment (U36)."""
+    """Return the keys that were edited on a node outside a deployment and then uploaded to ConfigDB (U36)."""
     query = (
         sa.select(RECORDS.c.data_source, RECORDS.c.body)
         .where(RECORDS.c.environment == environment_id, RECORDS.c.node == node_id)
@@ -440,7 +444,8 @@ def delete_node_records(
 ) -> None:
     """Delete a node's sync records for the given sources and data sources.
 
-    If no records remain for a source, the node is also removed from the known nodes of that source.
+    ``sources`` are the locations that the node's files were read from, such as ``directory:/srv/trees``. If the node
+    has no records left for a location, it is also removed from that location's list of known nodes.
     """
     source_names, data_source_names = list(sources), list(data_sources)
 

@@ -3,8 +3,8 @@
 A node is marked as *removed* when it disappears from Nailgun's node list for the environment, or when the operator runs
 ``node forget``. A node that is offline, unreadable or not found by a sync is not considered removed.
 
-A removed node is excluded from counts, plans and output, but its data is not deleted. The mark is cleared when Nailgun
-lists the node again. If Nailgun is not used, the mark is cleared when a sync finds the node.
+A removed node is excluded from counts, plans and output, but its data is not deleted. The node is no longer considered
+removed once Nailgun lists it again or, if Nailgun is not used, once a sync finds it.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class RemovedNodeStore:
         return self._read_ids(sa.union(*queries)).union(stored_ids).difference(listed_ids)
 
     def update(self, removed_ids: Collection[str], existing_ids: Collection[str] = ()) -> None:
-        """Mark the nodes in ``removed_ids`` as removed, and clear the mark for the nodes in ``existing_ids``."""
+        """Mark the nodes in ``removed_ids`` as removed, and the nodes in ``existing_ids`` as not removed."""
         query = select_removed_ids(self.environment_id)
 
         def write_rows(connection: Connection) -> None:

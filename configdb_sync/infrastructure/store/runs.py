@@ -1,4 +1,4 @@
-"""The journal in which a sync run records its progress, and queries for active and past runs (U14, U17, S8).
+"""Record the progress of sync runs, and query active and past runs (U14, U17, S8).
 
 Each node's result is stored within a second or two. If a sync is killed, the next sync can therefore continue with the
 remaining nodes (F5).
@@ -75,14 +75,17 @@ class RunInfo:
 
 @dataclass(frozen=True)
 class Problem:
-    """A problem from the last time a node was processed. ``data_source`` is None if it affects the whole node."""
+    """An error that occurred when a node was last synced or checked by the watcher.
+
+    ``data_source`` is None if the error affects the whole node.
+    """
 
     data_source: str | None
     message: str
 
     @classmethod
     def from_error(cls, error: ConfigDBSyncError, environment_id: int) -> Self:
-        """Convert a node's error from a sync or the watcher to a problem. The message includes the file and hint."""
+        """Create a ``Problem`` from a node's error. The message includes the error's file path and hint."""
         text = add_environment(str(replace(error, node=None)), environment_id)
         return cls(error.data_source, shorten_message(text))
 
@@ -144,10 +147,10 @@ class RunJournal:
         return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
     def record_selection(self, node_ids: Collection[str]) -> None:
-        """Mark the nodes that this sync will process as waiting.
+        """Record which nodes this sync will process, and set their outcome to ``WAITING``.
 
-        Only the status of these nodes is affected while the sync is running, or if it dies. If a node is still waiting
-        for a sync that has died, the old entry is deleted, so each node waits for at most one sync.
+        A running or crashed sync affects the reported status of only these nodes. Any ``WAITING`` entries that a
+        crashed sync left for the same nodes are deleted, so each node waits for at most one sync.
         """
         waiting_nodes = (RunNode(node_id, WAITING, uploads=0, writes=0, problems=0) for node_id in node_ids)
         rows = [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]
@@ -324,7 +327,11 @@ class LocalProcesses:
 
 
 class RunStore:
-    """Queries sync runs. An unfinished run is reported as running if it holds its lease, and as dead otherwise."""
+    """Provides read access to the history of sync runs.
+
+    An unfinished run is reported as running if it still holds the environment's database lock (lease). Otherwise, it is
+    reported as dead.
+    """
 
     def __init__(self, database: Database, clock: Clock, processes: LocalProcesses | None = None) -> None:
         self._database = database
@@ -393,12 +400,13 @@ class RunStore:
     def list_synced_environments(self) -> set[int]:
         """Return the IDs of the environments in which at least one node has been synced.
 
-        This excludes an environment ID that was only recorded because a user mistyped it.
+        A sync with a mistyped environment ID also stores a run. Unlike ``list_environments``, this method omits such
+        IDs.
         """
         return set(filter(self.get_last_sync_times, self.list_environments()))
 
     def list_sources(self, environment_id: int) -> list[str]:
-        """Return the sources from which at least one node was synced, most recently used first."""
+        """Return the locations that node files have been synced from, most recently used first."""
         query = (
             sa.select(RUNS.c.source)
             .where(RUNS.c.environment == environment_id, RUNS.c.kind == "sync", _HAS_SYNCED_A_NODE)
@@ -425,7 +433,8 @@ class RunStore:
     def get_awaited_runs(self, environment_id: int) -> dict[str, StoredRun]:
         """Return the sync run that each node is waiting for, keyed by node ID.
 
-        A node is waiting if a running or dead sync has selected the node but has not processed it.
+        A node is waiting if a sync has selected it but has not processed it. That sync may still be running, or may
+        have crashed.
         """
         is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
         runs_query = sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)

@@ -26,7 +26,7 @@ JOURNAL_SUFFIXES = (WAL_SUFFIX, SHARED_MEMORY_SUFFIX, "-journal")
 
 
 def add_suffix(path: Path, suffix: str) -> Path:
-    """Return the path of a file that belongs to the database at ``path``."""
+    """Append ``suffix`` to a database's path, to locate a related file such as its lock file."""
     return Path(f"{path}{suffix}")
 
 

@@ -48,8 +48,8 @@ class SourceState:
 def read_source_states(database: Database, run_store: RunStore, environment_id: int) -> dict[str, SourceState]:
     """Return the state of every data source that has a sync record or an open problem.
 
-    The state is BUILD while a sync is running. It is ERROR if the last sync died, or if the data source or one of its
-    nodes failed when it was last synced. Otherwise it is ACTIVE.
+    The state is BUILD while a sync is running. It is ERROR if the last sync died, or if the latest attempt to sync the
+    data source or one of its nodes failed. Otherwise it is ACTIVE.
     """
     active_run = run_store.find_running(environment_id)
     _, documents, problems = database.read(
@@ -143,10 +143,10 @@ class MatrixInput:
 
 
 def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
-    """Return a value that is cheap to compute and changes whenever the environment's ``SyncMatrix`` may change.
+    """Return a value that callers can compare to detect changes to an environment's per-node sync states.
 
-    Only syncs and node removals affect the matrix. The value therefore consists of the latest sync run, its progress,
-    the removed nodes, and the row counts of the underlying tables.
+    The value is cheap to compute. Only syncs and node removals affect the states, so the value consists of the latest
+    sync run, its progress, the removed nodes, and the row counts of the underlying tables.
     """
     latest_runs = run_store.list_recent(environment_id, limit=1)
     count_queries = [

@@ -1,11 +1,11 @@
 """The tenant tables. They are separate from ``schema`` because few commands need them.
 
 A *holding* is the group of data sources that one tenant owns in one environment. Data sources belong to a holding, so
-moving an environment to another tenant usually updates a single row. Holdings and tenants store the number of their
-data sources in each status.
+moving an environment to another tenant usually updates a single row. Each holding row and tenant row stores how many of
+its data sources are in each status.
 
-The ``version`` column increases whenever the object's API representation changes. The ``tag`` column increases whenever
-the preview of moving the object changes. Times are microseconds since 1970, UTC.
+A row's ``version`` column increases whenever its API representation changes. The API can also preview a move to another
+tenant, and the ``tag`` column increases whenever that preview would change. Times are microseconds since 1970, UTC.
 """
 
 from __future__ import annotations

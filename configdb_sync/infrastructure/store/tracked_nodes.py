@@ -1,7 +1,10 @@
-"""Storage for the deployment states of overridden keys, which ``core.overrides.tracking`` maintains (U34).
+"""Storage for the deployment states of overridden keys (U34).
 
-There is one row for each node that has or once had overrides. The row also caches the number of keys in each state. A
-*validity marker* identifies the ConfigDB contents for which these counts were computed.
+``core.overrides.tracking`` keeps these states up to date. There is one row for each node that has or once had
+overrides. The row also caches how many keys are pending, synced and deployed.
+
+A change in ConfigDB can make the cached counts outdated. To detect this, the store keeps a *validity marker*, which
+identifies the ConfigDB contents that the counts were computed from.
 """
 
 from __future__ import annotations
@@ -78,8 +81,8 @@ class TrackedNodeStore:
     def update(self, edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]) -> None:
         """Atomically read and update the nodes' rows.
 
-        ``edit`` receives the current serialized states by node ID, and returns the rows to store. It returns None for a
-        node whose row should be deleted.
+        ``edit`` is called with a mapping from node IDs to their current serialized states. It must return a mapping
+        from node IDs to new rows. To delete a node's row, map its ID to None.
         """
         query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).order_by(TRACKED_NODES.c.node)
         in_environment = TRACKED_NODES.c.environment == self.environment_id
@@ -127,16 +130,19 @@ class TrackedNodeStore:
         return stamp
 
     def load_validity_marker(self) -> bytes | None:
-        """Return the marker that shows whether the cached key counts are current, or None if it is not set."""
+        """Return the value stored by ``save_validity_marker``, or None if no value is stored.
+
+        Callers use it to check whether ConfigDB has changed since the overridden keys were last counted.
+        """
         query = sa.select(FINGERPRINTS.c.body).filter_by(
             environment=self.environment_id, source=_VALIDITY_MARKER_SOURCE
         )
         return self.database.read(lambda connection: connection.scalar(query))
 
     def save_validity_marker(self, body: bytes | None) -> None:
-        """Store a marker that identifies the ConfigDB contents for which the cached key counts are valid.
+        """Record which ConfigDB contents were used to count the pending, synced and deployed keys.
 
-        If the counts may be wrong, pass None to delete the marker.
+        ``body`` identifies those contents. If the cached counts may be wrong, pass None to delete the record.
         """
         row_key = {"environment": self.environment_id, "source": _VALIDITY_MARKER_SOURCE, "node": ""}
 

@@ -77,7 +77,8 @@ class Access(Protocol):
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the caller, or raise ``HTTPError`` 401 or 403.
 
-        ``resource`` is the target of the URL, for tokens that are valid for a single resource.
+        ``resource`` is the resource that the URL refers to. It is needed because some tokens are valid for only one
+        resource.
         """
 
 
@@ -98,7 +99,11 @@ class OpenAccess:
 
 @dataclass(frozen=True)
 class TokenAccess:
-    """Treats holders of a shared token as operators with ``role``. ``realm`` names the service in a 401 response."""
+    """Authenticates requests with a shared token.
+
+    A client that sends the token is treated as an operator with the given ``role``. ``realm`` is the service name to
+    show in a 401 response.
+    """
 
     token: str = field(repr=False)
     role: str = "admin"
@@ -131,7 +136,10 @@ class MetricsAccess:
 
 
 def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
-    """Return the 403 error for a request that a policy rule denies. It does not reveal anything about the resource."""
+    """Return the 403 error for a request that is denied by a policy rule.
+
+    The error does not reveal anything about the requested resource.
+    """
     message = f"the policy rule {str(rule)!r} does not allow user {caller.name!r} to make this request"
     if caller.user_id is not None and not caller.is_operator_project:
         message += "; by default, roles apply only if the token is scoped to an operator project or the service project"
@@ -171,10 +179,10 @@ def _hash_token(token: str) -> bytes:
 
 
 class TokenBuckets:
-    """A thread-safe rate limiter with one token bucket per name.
+    """A thread-safe rate limiter that keeps a separate token bucket for each client name.
 
-    Each name may make ``burst`` requests at once and ``rate`` requests per second on average. Beyond ``max_buckets``
-    names, the least recently used bucket is evicted and starts out full the next time.
+    Each client may make ``burst`` requests at once, and ``rate`` requests per second on average. If there are more than
+    ``max_buckets`` buckets, the least recently used bucket is discarded, which resets that client's limit.
     """
 
     def __init__(self, clock: Clock, rate: float, burst: float, max_buckets: int = _MAX_CACHE_ENTRIES) -> None:
@@ -222,10 +230,10 @@ def create_rate_limiter(clock: Clock, rate: float, burst_seconds: float = 2) -> 
 
 
 class RateLimitedAccess:
-    """Wraps an authentication method to limit the rate of invalid tokens per client address. Thread-safe.
+    """Wraps an authentication method to limit how often an IP address can send invalid tokens. Thread-safe.
 
-    While an address is over the limit, its requests are rejected unless their token was previously accepted from that
-    address. Legitimate clients therefore keep working, while guessed tokens are neither checked nor sent to Keystone.
+    While an address is over the limit, it can only use tokens that it has used successfully before, so legitimate
+    clients keep working. Any other token is rejected without being checked or sent to Keystone.
     """
 
     def __init__(self, inner: Access, failures: TokenBuckets) -> None:

@@ -14,7 +14,7 @@ MAX_STALL_SECONDS = 3.0
 
 
 class Bulkhead:
-    """Limits the number of concurrent calls to the server ``name`` to ``max_calls``. Thread-safe.
+    """Allows at most ``max_calls`` concurrent calls to an upstream server. Thread-safe.
 
     Additional calls wait for a free slot as long as the running calls keep finishing, so a burst of requests does not
     cause errors. If the running calls stall, the waiting calls fail. This frees their threads for requests that do not

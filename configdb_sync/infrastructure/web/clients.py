@@ -1,4 +1,4 @@
-"""Track the open connections of a port, and close connections to enforce time, count and memory limits (R4)."""
+"""Track a port's open connections, and enforce timeouts, a connection limit and a memory limit (R4)."""
 
 from __future__ import annotations
 
@@ -89,9 +89,11 @@ class ClientTable:
         self._clients[client.stream] = client
 
     def make_room(self) -> None:
-        """Close the least recently active connections until the connection limit is met.
+        """Close connections until their number is within the limit.
 
-        Stop early if the largest group of connections is waiting for the application.
+        Connections are grouped by whether they are authenticated and whether they are waiting for the WSGI application.
+        Each step closes the least recently active connection in the largest group. If that group is waiting for the
+        application, the method returns instead, and the limit remains exceeded.
         """
         while self.is_over_limit:
             groups = defaultdict(list)

@@ -1,6 +1,7 @@
-"""Strict parsing of the raw request target (T1), preconditions (RFC 9110 13.1) and the body.
+"""Strictly parse a request's path and query (T1), its conditional headers (RFC 9110 13.1) and its body.
 
-The path is decoded one segment at a time and is never normalized. A malformed header is an error, not a missing header.
+The path is decoded one segment at a time and is never normalized. A malformed header causes an error instead of being
+ignored.
 """
 
 from __future__ import annotations
@@ -39,14 +40,17 @@ INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 @dataclass(frozen=True)
 class RequestTarget:
-    """The decoded path segments of a request, which contain no slash or NUL, and its raw query string."""
+    """A request's decoded path segments and raw query string. A segment never contains a slash or NUL."""
 
     segments: tuple[str, ...]
     query: str | None = None
 
 
 def get_target(environ: Environ) -> RequestTarget:
-    """Return the parsed target. Raises ``HTTPError`` 400, or 500 if the WSGI server hides the raw target."""
+    """Return the request's path segments and query string.
+
+    Raises ``HTTPError`` 400 if the URL is malformed, or 500 if the WSGI server does not provide the undecoded URL.
+    """
     for key in _RAW_TARGET_KEYS:
         if key in environ:
             return parse_target(environ[key])
@@ -207,9 +211,10 @@ def _read_entity_tags(environ: Environ, header_name: str, environ_key: str) -> E
 
 
 def parse_entity_tags(header_name: str, text: str) -> EntityTags:
-    """Parse the value of the header ``header_name``. Raises ``ValueError`` if it is malformed.
+    """Parse an If-Match or If-None-Match header. Raises ``ValueError`` if it is malformed.
 
-    Werkzeug's ``parse_etags`` treats a malformed header as missing, which would make a conditional write unconditional.
+    Werkzeug's ``parse_etags`` is not used, because it ignores a malformed header. That would turn a conditional write
+    into an unconditional write.
     """
     if len(text) > _MAX_CONDITION_LENGTH:
         raise ValueError(f"{header_name} is longer than {_MAX_CONDITION_LENGTH} characters")
@@ -253,7 +258,7 @@ def compute_body_etag(body: bytes) -> str:
 def read_body(environ: Environ, limit: int) -> bytes:
     """Return the request body, which may be empty. Raises ``HTTPError`` 400, 411 or 413.
 
-    Werkzeug's ``get_data`` does not detect a truncated body.
+    Werkzeug's ``get_data`` is not used, because it does not detect a truncated body.
     """
     content_length = environ.get("CONTENT_LENGTH") or ""
     is_chunked = "HTTP_TRANSFER_ENCODING" in environ
@@ -301,9 +306,11 @@ def get_content_encoding(environ: Environ) -> str:
 def describe_json_error(error: ValueError) -> str:
     """Describe a JSON decoding error for the client.
 
-    The decoder's message includes a position but never quotes the document, so it is safe to return. For a duplicate
-    key, the description includes the key, because only the client that sent it sees the error (R7). The message about
-    very long integers is replaced, because it is aimed at Python programmers.
+    The decoder's message is normally used, which is safe because it never quotes the document. There are two
+    exceptions:
+
+    - A duplicate key is reported by name. This is also safe, because only the sender sees the error (R7).
+    - The message about very long integers is reworded, because the original is aimed at Python programmers.
     """
     if isinstance(error, DuplicateJsonKeyError):
         return f"an object has the key {quote_value(error.key)} more than once"

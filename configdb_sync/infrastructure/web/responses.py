@@ -59,7 +59,10 @@ def json_response(value: object, status: int = 200, headers: HeaderLines = ()) -
 
 
 def report_warnings(response: Response, environment_id: int, warnings: Sequence[str]) -> None:
-    """Log the warnings about a write, and add them to its response as headers, because a 204 has no body (F11)."""
+    """Log the warnings that a write request caused, and add them to the response headers (F11).
+
+    Headers are used because a 204 response has no body.
+    """
     lines = [shorten_message(warning) for warning in warnings[:_MAX_WARNINGS]]
     if len(warnings) > len(lines):
         lines.append(f"and {len(warnings) - len(lines)} more")

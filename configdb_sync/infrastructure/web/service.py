@@ -65,7 +65,11 @@ class TransportOptions:
 
 
 def check_exposure(listen: ListenAddress, options: TransportOptions, *, unauthenticated: bool) -> None:
-    """Raise ``SettingsError`` if the service would expose secrets or its TLS files are unusable."""
+    """Check that the service can listen on an address without exposing secrets.
+
+    Raises ``SettingsError`` if the service would be reachable over the network without authentication or without TLS.
+    The same error is raised if the TLS certificate or key is unusable.
+    """
     certificate, key = options.certificate, options.key
     if (certificate is None) != (key is None):
         raise SettingsError("TLS needs both a certificate and a key", hint="pass both --tls-cert and --tls-key")

@@ -31,9 +31,10 @@ It must call ``report_ready`` when it has started, and return after the ``stop_r
 
 
 class WorkerPool:
-    """Forked processes that each run ``work``. They exit when their parent exits, even if it is killed.
+    """A pool of forked processes that each call ``work``.
 
-    ``tornado.process.fork_processes`` can neither stop its workers nor report that they failed to start.
+    The workers exit together with the parent process, even if the parent is killed. ``tornado.process.fork_processes``
+    is not used, because it cannot stop its workers or report startup failures.
     """
 
     def __init__(self, work: Work, count: int) -> None:

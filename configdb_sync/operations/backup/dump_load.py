@@ -1,4 +1,4 @@
-"""Clean up the blocks that were rendered from rules when a dump is loaded into an existing environment (U32)."""
+"""When loading a dump into an existing environment, remove the blocks left over from its old rules (U32)."""
 
 from __future__ import annotations
 
@@ -14,11 +14,14 @@ from configdb_sync.core.overrides.storage import OverrideStorage
 def strip_rendered_blocks(
     storage: OverrideStorage, inventory: Inventory, dump_entries: Iterable[DumpEntry]
 ) -> Iterator[DumpEntry]:
-    """Yield additional dump entries that remove leftover rendered blocks from documents that are not in the dump.
+    """Yield extra dump entries that remove the override blocks left over from an environment's old rules.
 
-    Rules are rendered into blocks in a node's overrides. A bookkeeping document, the node's ledger, lists these blocks.
-    If the dump replaces the ledger, leftover blocks would become permanent raw overrides. If the dump discards all
-    rules, leftover blocks would make every sync fail. The blocks are therefore removed in both cases.
+    A sync renders rules into blocks in each node's overrides, and lists these blocks in a document called the node's
+    ledger. Loading a dump replaces only the documents that are in the dump, so old blocks can remain in other
+    documents. They must be removed in two cases:
+
+    - The dump replaces the ledger. The blocks would then be mistaken for raw overrides, and remain forever.
+    - The dump discards all rules. The blocks would then make every sync fail.
     """
     # A document is identified by its innermost level, ``levels[-1:]``, which is empty for the environment.
     has_overrides_by_document = {

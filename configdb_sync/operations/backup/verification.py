@@ -41,7 +41,7 @@ _RowCheck = Callable[[sa.Table, _Row], bool]
 
 @dataclass(frozen=True)
 class DatabaseKind:
-    """Describes the state database or the ConfigDB database: its display name, tables and row check."""
+    """Describes how to open and verify either the state database or the ConfigDB database."""
 
     description: str
     tables: TableSet

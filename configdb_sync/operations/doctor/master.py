@@ -62,10 +62,11 @@ def check_keystone(
 
 
 def check_tenant_login(credentials: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
-    """Return a warning if tenants authenticate against Fuel's Keystone (T17).
+    """Check how tenants authenticate, and return a warning if they use Fuel's Keystone (T17).
 
-    ``credentials`` contains the Keystone settings of the public endpoint. It is None if the endpoint uses tenant tokens
-    instead.
+    Using Fuel's Keystone is unsafe, because Nailgun treats all of its users as administrators.
+
+    ``credentials`` contains the public endpoint's Keystone settings, or is None if the endpoint uses tenant tokens.
     """
     if credentials is None:
         return HealthCheck("tenants", "ok", "use their own tokens")

@@ -14,8 +14,8 @@ from configdb_sync.errors import ConfigDBSyncError
 class NodeHealth(msgspec.Struct, frozen=True):
     """The result of contacting one node over MCollective.
 
-    ``not-checked`` means that the node replied to the ping but its agents were not tested, because it is the master or
-    was not selected. ``clock_offset`` is the number of seconds that its clock is ahead.
+    ``not-checked`` means that the node replied to the ping, but its agents were not tested. This applies to the master
+    and to nodes that were not selected. ``clock_offset`` is how far the node's clock is ahead, in seconds.
     """
 
     node: str
@@ -27,7 +27,7 @@ class NodeHealth(msgspec.Struct, frozen=True):
 
 
 class HealthCheck(msgspec.Struct, frozen=True):
-    """The result of checking one system. The ``nodes`` field is empty except in the node check."""
+    """The result of checking one system. Only the check that contacts the nodes fills in ``nodes``."""
 
     name: str
     result: Literal["ok", "warning", "failed", "skipped"]

@@ -55,9 +55,10 @@ _MAX_LINE_LENGTH = 200
 
 
 def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
-    """Return the findings for a plan's pending files, drifted files, required decisions and failures.
+    """Return the findings for the problems in a sync plan.
 
-    The plan's warnings are converted separately, in the ``overrides`` module.
+    These cover pending files, drifted files, failures, and changes that wait for the operator, such as withheld
+    changes. The plan's warnings are converted to findings separately, in the ``overrides`` module.
     """
     undecided = find_undecided(plan.environment, plan.nodes, plan.unsafe_digest)
     failed = find_failed(plan.environment, {node.node: node.problems for node in plan.nodes})
@@ -86,10 +87,13 @@ def _iter_pending_keys(key_states: Iterable[KeyState]) -> Iterator[tuple[tuple[s
 
 
 def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
-    """Yield a finding for each file that requires an operator's decision (F8).
+    """Yield a finding for each file that cannot be synced until the operator decides what to do (F8).
 
-    Each finding suggests a command that resolves the problem on all nodes. ``unsafe_digest`` is the digest for
-    approving all withheld changes, or None if only some nodes were examined.
+    Such a file has either a withheld change or a value of unknown origin. Each finding suggests a command that resolves
+    the problem on all nodes.
+
+    ``unsafe_digest`` is the argument to ``configdb-sync approve`` that approves all withheld changes. It is None if
+    only some nodes were examined.
     """
     advice = f"run `configdb-sync approve {unsafe_digest}`, then `configdb-sync sync --env {environment_id}`"
     if unsafe_digest is None:
@@ -125,9 +129,10 @@ def collect_run_findings(
     now: datetime,
     max_run_age: timedelta,
 ) -> list[Finding]:
-    """Return findings for a failed last run, and for an environment or node not synced within ``max_run_age``.
+    """Return findings for failed or overdue syncs.
 
-    ``last_sync_times`` must contain an entry for every current node.
+    A finding is created if the last sync failed, or if the environment or a node has not been synced within
+    ``max_run_age``. ``last_sync_times`` must contain an entry for every current node.
     """
     if last_run is None:
         return [Finding(environment_id, FindingKind.RUN_MISSING, "there has been no run yet")]
@@ -160,10 +165,10 @@ def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Findin
 def collect_deployment_findings(
     environment_id: int, summary: DeploymentSummary, open_findings: Iterable[Finding] = ()
 ) -> list[Finding]:
-    """Return one finding for each key that is synced but not deployed, covering all affected nodes.
+    """Return one finding for each key that is synced but not deployed. The finding lists the affected nodes.
 
-    A node may already have an open finding that explains how it lost the override, for example through a manual edit.
-    That more specific finding is kept, and the node is omitted from the general finding (U38).
+    A node may already have a more specific finding for the key, for example because the option was edited manually. In
+    that case, the specific finding is returned too, and the node is omitted from the general finding (U38).
     """
     edits = index_lost_keys(open_findings)
     findings = []
@@ -198,7 +203,10 @@ def find_restored_overrides(environment_id: int, nodes: Iterable[NodeReport]) ->
 
 
 def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
-    """Return the findings that report a lost override on a specific node, indexed by ``(node ID, key)``."""
+    """Return the node-specific ``not-deployed`` findings, indexed by ``(node ID, key)``.
+
+    Such a finding reports that an override may no longer be in effect on the node, for example after a manual edit.
+    """
     return {
         (finding.node, finding.key): finding
         for finding in findings
@@ -209,7 +217,7 @@ def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Findin
 def collect_outage_findings(environment_id: int, stopped_services: Mapping[str, frozenset[str]]) -> list[Finding]:
     """Return a finding for each node on which a rollout left services stopped (U37).
 
-    ``stopped_services`` maps each node ID to the names of the health check items that are down.
+    ``stopped_services`` maps each node ID to the services that the health check reported as down.
     """
     return [
         Finding(environment_id, FindingKind.SERVICE_DOWN, describe_outage(items), node=node_id, count=len(items))
@@ -295,7 +303,7 @@ def _find_drifted(plan: Plan, edited_keys: KeysByFile) -> Iterator[Finding]:
 
 
 def find_uploaded_edits(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
-    """Yield a finding for each file with manual edits that the sync uploaded to ConfigDB (U36)."""
+    """Yield a finding for each manually edited file that the sync uploaded to ConfigDB (U36)."""
     for node in nodes:
         for change in node.plan.changes:
             # An edit of an overridden key is discarded, and so is not among the uploaded values.
@@ -320,7 +328,7 @@ def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
 
 
 def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[ConfigDBSyncError]]) -> Iterator[Finding]:
-    """Yield a finding for each file or node with errors. Errors that ``find_undecided`` reports are skipped."""
+    """Yield a finding for each file or node with errors, except for the errors handled by ``find_undecided``."""
     for node_id, node_problems in problems_by_node.items():
         problems_by_source = defaultdict(list)
         for error in node_problems:

@@ -145,8 +145,8 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
 def record_option_edits(store: FindingStore, environment_id: int, edits: Iterable[OptionEdit]) -> None:
     """Open a ``not-deployed`` finding for each deployed key that may no longer be in effect on a node (U38).
 
-    This happens if an option was changed in the service's configuration file, or if the service started before the file
-    was complete. ``record_deployments`` resolves these findings.
+    There are two causes: the option was changed in the service's configuration file, or a deployment started the
+    service before it had finished writing that file. ``record_deployments`` later resolves these findings.
     """
     edits_by_key = defaultdict(list)
     for edit in edits:
@@ -186,7 +186,10 @@ def record_interrupted_batch(store: FindingStore, environment_id: int, open_batc
 
 
 def record_blocked_changes(store: FindingStore, environment_id: int, blocked: BlockedChanges) -> None:
-    """Open a finding for each blocked change, and resolve the findings for changes that were unblocked (U39)."""
+    """Open a finding for each change that is blocked because its rollout failed or did not finish (U39).
+
+    If a change is no longer blocked, its finding is resolved.
+    """
     findings = collect_blocked_findings(environment_id, blocked)
     store.save(environment_id, findings, lambda finding: finding.kind in BLOCKED_KINDS)
 
@@ -221,9 +224,10 @@ def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: 
 
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:
-    """Record that an environment was deleted in Fuel, and resolve all of its findings.
+    """Record that an environment was deleted in Fuel, and resolve its existing findings.
 
-    Unless ``forget`` is true, an ``environment-deleted`` finding is opened instead.
+    If ``forget`` is false, also open an ``environment-deleted`` finding, which asks the operator to run
+    ``node forget``.
     """
     now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --delete"
     finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
@@ -232,17 +236,17 @@ def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = 
 
 
 def record_existence(store: FindingStore, environment_id: int) -> None:
-    """Undo ``record_deletion`` if an existing environment is marked as deleted."""
+    """Record that an environment exists in Fuel. This undoes any earlier ``record_deletion``."""
     if environment_id in store.list_deleted():
         store.resolve(environment_id, lambda _: True)
         store.delete_round(environment_id)
 
 
 def can_evaluate_nodes(run: Run) -> bool:
-    """Return whether the results of a run can be used to resolve node findings.
+    """Return whether a run's results are reliable enough to resolve findings about nodes.
 
-    A read-only source such as Nailgun does not show the contents of the nodes' files. Its results are used only if the
-    environment has not been synced from any other source.
+    This is always true if the run uses a writable source. A read-only source, such as Nailgun, does not show the actual
+    files on the nodes. It is therefore trusted only if the environment has not been synced from any other source.
     """
     locations = RunStore(run.database, run.clock).list_sources(run.options.environment)
     return run.source.supports_writes or set(locations) <= {run.nodes.location}

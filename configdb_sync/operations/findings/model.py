@@ -140,8 +140,8 @@ class Finding(msgspec.Struct, frozen=True):
     def id(self) -> str:
         """A stable ID, computed from the kind and location of the finding.
 
-        The ID of a ``value-failed`` finding also depends on its text. Several values can fail for the same key, and
-        each failure needs a separate notification (U39).
+        The ID of a ``value-failed`` finding also depends on the finding's text. Rollouts can fail with several
+        different values for the same key, and each failure needs a separate notification (U39).
         """
         id_fields = [self.environment, self.kind.value, *self.location.values()]
         if self.kind is FindingKind.VALUE_FAILED:
@@ -184,10 +184,9 @@ def describe_drift_choices(environment: object) -> str:
 
 
 def describe_differing_files(findings: Iterable[Finding], node_ids: Collection[str]) -> str:
-    """Describe the files on the given nodes that differ from ConfigDB, according to the open findings.
+    """Describe which files differ from ConfigDB on the given nodes, according to the open findings.
 
-    The result lists files rather than keys. A finding does not record every added or changed key, so any key in such a
-    file may differ.
+    The result lists files rather than keys, because findings do not record every key that differs.
     """
     node_ids_by_file = defaultdict(list)
     for finding in findings:

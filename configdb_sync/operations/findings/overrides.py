@@ -77,7 +77,10 @@ class OverrideFindings:
     attempts: Sequence[Attempt] = ()
 
     def collect(self) -> list[Finding]:
-        """Return one finding per override that does not work, and one per outdated value on a node."""
+        """Return the findings for ineffective overrides, blocked changes, and outdated values on the nodes.
+
+        For example, a value is outdated if a raw override preserves an old password that Fuel has since changed.
+        """
         return [
             *self._find_ineffective_overrides(),
             *self._find_orphans(),
@@ -179,9 +182,10 @@ class OverrideFindings:
 
 
 def collect_blocked_findings(environment_id: int, blocked: BlockedChanges) -> list[Finding]:
-    """Return a finding for each failed value, and for each change that is blocked until a rollout succeeds (U39).
+    """Return findings for the changes that are blocked by earlier rollouts (U39).
 
-    The finding for a failed value states where, when and why it failed.
+    If a value failed in a rollout, a ``value-failed`` finding states where, when and why. If the rollout of a change
+    did not finish, the finding is ``rollout-unfinished``.
     """
     findings = []
     for failure in blocked.failures:

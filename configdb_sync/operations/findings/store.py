@@ -131,7 +131,7 @@ class FindingStore:
         return self._fetch_findings(environment_id, FINDINGS.c.resolved_at >= since.timestamp(), has_kind)
 
     def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
-        """Return the number of open findings and the sum of their ``count``, by environment and kind."""
+        """Count the open findings by environment and kind, and also sum their ``count`` fields."""
         query = (
             sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
             .where(_IS_KNOWN, FINDINGS.c.resolved_at.is_(None))
@@ -171,7 +171,10 @@ class FindingStore:
         )
 
     def save_round(self, watch_round: WatchRound) -> None:
-        """Store the result of a watch cycle. If the cycle did not produce a plan, keep the previous counts."""
+        """Store the result of a watch cycle.
+
+        If the cycle did not compute a sync plan, the stored numbers of nodes and overrides are left unchanged.
+        """
         row = {
             name: value.timestamp() if isinstance(value, datetime) else value
             for name, value in vars(watch_round).items()
@@ -197,7 +200,11 @@ class FindingStore:
         }
 
     def list_deleted(self) -> dict[int, str]:
-        """Return ``DELETED`` or ``FORGOTTEN`` for each environment that was deleted in Fuel."""
+        """Return the state of each environment that was deleted in Fuel.
+
+        The state is ``FORGOTTEN`` if the operator has since run ``node forget`` on the environment, and ``DELETED``
+        otherwise.
+        """
         rounds = self.read_rounds().values()
         return {entry.environment: entry.outcome for entry in rounds if entry.outcome in {DELETED, FORGOTTEN}}
 

@@ -27,7 +27,7 @@ _T = TypeVar("_T")
 
 @dataclass(frozen=True)
 class Preset:
-    """The services that an ``admin`` command, such as ``admin status-page``, enables together.
+    """A group of services that are enabled by one ``admin`` command, such as ``admin status-page``.
 
     Attributes:
         name: The command name, one of ``settings.loader.PRESETS``.

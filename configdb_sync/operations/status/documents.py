@@ -41,7 +41,7 @@ class DocumentReader(Protocol):
         """Return the rules and raw overrides with their states. Pass a node ID as ``node`` to filter by node."""
 
     def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
-        """Return the state of each key that is or was overridden, on each node."""
+        """Return the per-node state of every overridden key, including keys whose override was removed."""
 
     def load_inventory(self, environment_id: int) -> Inventory:
         """Return an environment's nodes."""

@@ -1,7 +1,7 @@
-"""Compare a data source's values, overrides and effective data leaf by leaf (U10, U16).
+"""Compare a data source's values, overrides and effective data key by key (U10, U16).
 
-A leaf is a key without nested keys, such as ``rabbit.user``. This module only compares documents.
-``core.overrides.effects`` determines whether an override has an effect.
+The comparison uses *leaves*, which are keys that do not contain other keys, such as ``rabbit.user``. To determine
+whether an override has an effect, use ``core.overrides.effects`` instead.
 """
 
 from __future__ import annotations
@@ -70,7 +70,10 @@ def read_levels(
 
 
 def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
-    """Return all leaf keys with their values. Overridden keys come first, and document order is otherwise kept."""
+    """Return every innermost key, such as ``rabbit.user``, with its values.
+
+    Overridden keys come first. Otherwise, the keys are in document order.
+    """
     values = level_merge.merge_levels((level.values, {}) for level in levels)
     origins = level_merge.merge_with_origins((level.path, level.values, level.overrides) for level in levels)
     overrides = level_merge.merge_with_origins((level.path, {}, level.overrides) for level in levels)
@@ -84,10 +87,10 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
 
 
 def restrict_overrides(leaves: Sequence[Leaf], keys: Collection[Path]) -> list[Leaf]:
-    """Return the leaves with the override cleared from every leaf that does not overlap one of ``keys``.
+    """Return a copy of ``leaves`` in which only ``keys``, their parents and their children show an override.
 
-    A block that is rendered from a rule also contains copies of the sibling keys. For example, a rule for
-    ``rabbit.user`` copies ``rabbit.password``, which should not be displayed as an override.
+    For example, a rule for ``rabbit.user`` stores the whole ``rabbit`` block in the overrides. The block includes a
+    copy of ``rabbit.password``, but the password should not be displayed as overridden.
     """
     return _sort_leaves(
         [

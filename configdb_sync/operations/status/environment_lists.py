@@ -62,7 +62,7 @@ def filter_overrides(overrides: Iterable[OverrideItem], query: OverridesQuery) -
 
 
 def build_removed_items(removed_keys: Iterable[KeyState]) -> list[RemovedOverrideItem]:
-    """Return one item per key, sorted by key."""
+    """Return a sorted list of the removed overrides, with one item per key that lists the affected nodes."""
     items: dict[KeyPath, RemovedOverrideItem] = {}
     for entry in removed_keys:
         if entry.key not in items:
@@ -143,7 +143,10 @@ def filter_findings(findings: Iterable[StoredFinding], text: str | None) -> list
 
 
 def build_node_item(row: NodeRow, node: Node | None) -> NodeItem:
-    """Return the representation of a node. ``node`` provides the name and roles, and is None if not in ConfigDB."""
+    """Return the API representation of a node.
+
+    ``node`` provides the name and roles. It is None if the node is not stored in ConfigDB.
+    """
     if node is None:
         return NodeItem(node=row.node, fqdn=row.fqdn, name=None, roles=())
     return NodeItem(node=row.node, fqdn=row.fqdn, name=node.name, roles=node.roles)

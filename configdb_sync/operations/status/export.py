@@ -1,4 +1,4 @@
-"""Collect the status of environments without a running service, for ``configdb-sync status`` (S1-S8, U14)."""
+"""Collect the data for ``configdb-sync status``. This does not need a running service (S1-S8, U14)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class StatusExport:
 
     @property
     def summaries(self) -> list[EnvironmentSummary]:
-        """The status of each environment, with its pending, synced and deployed key counts."""
+        """The status of each environment, including how many overridden keys are pending, synced and deployed."""
         return [
             EnvironmentSummary(**asdict(status), overridden_keys=self.progress.get(status.environment))
             for status in self.environments

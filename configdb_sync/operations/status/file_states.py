@@ -154,7 +154,10 @@ def compute_file_states(
 
 
 def list_deployments(key_states: Iterable[KeyState] | None, node_id: str | None = None) -> tuple[DeploymentState, ...]:
-    """Return the distinct deployment states of the synced keys. ``node_id`` limits the result to one node."""
+    """Return the deployment states, such as "being deployed", that occur among the synced keys.
+
+    Each state is listed once. If ``node_id`` is given, only that node's keys are considered.
+    """
     found = {key.deployment for key in key_states or () if key.state is State.SYNCED and node_id in {None, key.node}}
     return tuple(deployment for deployment in DeploymentState if deployment in found)
 

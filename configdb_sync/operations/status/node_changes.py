@@ -27,9 +27,10 @@ _MAX_VALUE_LENGTH = 100
 
 
 def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator[NodeChangeItem]:
-    """Yield the changes to the rules that apply to a node, newest first.
+    """Yield the change history of a node's rules, newest first.
 
-    Changes that only update a rule's reason or manager are omitted, because they do not affect the node.
+    Changes that do not affect the node are omitted, such as editing a rule's reason or moving the rule to another
+    overrides file.
     """
 
     def describe(rule: Rule | None, other: Rule | None) -> str | None:
@@ -83,7 +84,7 @@ def _has_same_effect(old: Rule | None, new: Rule | None) -> bool:
 def iter_document_changes(
     client: ConfigDBClient, addresses: Iterable[DocumentAddress], masker: Masker
 ) -> Iterator[NodeChangeItem]:
-    """Yield the newest versions of these documents' values and raw overrides. Raises ``ConfigDBError``."""
+    """Yield the latest changes to the values and raw overrides at ``addresses``. Raises ``ConfigDBError``."""
     if not client.keeps_versions:
         return
     versions = []

@@ -23,7 +23,7 @@ RECENT_PERIOD = timedelta(days=7)
 
 
 def list_uploaded_edits(store: FindingStore, environment_id: int) -> list[StoredFinding]:
-    """Return the findings for manual edits that were recently uploaded by a sync (U36). Raises ``StateError``."""
+    """Return the findings about manually edited files that a recent sync uploaded (U36). Raises ``StateError``."""
     return store.list_resolved_since(store.clock.now() - RECENT_PERIOD, environment_id, FindingKind.EDIT_UPLOADED)
 
 

@@ -12,7 +12,11 @@ from configdb_sync.tenants.parameters import Level, Limit, PageQuery, Query, Req
 
 
 class MatrixQuery(PageQuery, frozen=True, kw_only=True):
-    """Query parameters for the node matrix. Nodes can be filtered by partial name, file status or file state."""
+    """Query parameters that filter the status table of an environment's nodes.
+
+    ``node`` is part of a node's ID or FQDN. ``status`` (such as ``ERROR``) and ``state`` (such as ``drifted``) select
+    the nodes that have a matching file.
+    """
 
     node: Text | None = None
     status: Literal["ACTIVE", "BUILD", "ERROR", "null"] | None = None
@@ -64,7 +68,8 @@ class DocumentQuery(Query, frozen=True, kw_only=True):
 class LookupQuery(Query, frozen=True, kw_only=True):
     """Query parameters for a Hiera lookup on a node.
 
-    ``merge`` defaults to the merge strategy of the Fuel tasks that may read the key.
+    ``merge`` is the Hiera merge strategy. By default, the lookup uses the same strategy as the Fuel tasks that may read
+    the key.
     """
 
     node: RequiredText

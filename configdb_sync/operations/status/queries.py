@@ -36,14 +36,14 @@ MAX_LISTED_CHANGES = 200
 
 @dataclass(frozen=True)
 class EnvironmentHoldings:
-    """The parts of an environment that each tenant owns, by tenant ID."""
+    """An environment and its owners. ``holdings`` maps each tenant ID to the part that the tenant owns."""
 
     environment_id: int
     holdings: dict[str, EnvironmentHolding]
 
     @property
     def counts(self) -> StatusCounts:
-        """The number of data sources in each status, across these tenants."""
+        """The number of data sources in each status, summed over the environment's tenants."""
         return sum((holding.counts for holding in self.holdings.values()), StatusCounts())
 
 
@@ -57,7 +57,7 @@ class SourceOwner:
 
 @dataclass(frozen=True)
 class VersionChanges:
-    """A version of a document with its changes, which are None if the previous version is no longer stored."""
+    """A document version and its changes. The changes are None if the previous version is no longer stored."""
 
     version: DocumentVersion
     changes: tuple[LeafChange, ...] | None
@@ -114,11 +114,10 @@ def read_owners(connection: Connection, environment_id: int) -> dict[str, Source
 def read_node_matrix(
     history: StatusHistory, data_sources: Collection[str], environment_id: int, findings: Sequence[Finding]
 ) -> tuple[SyncMatrix, object]:
-    """Return the matrix of sync states for each node and data source, together with its cache version.
+    """Return a table of sync states, and a cache version that changes whenever the table may have changed.
 
-    The cache version changes whenever the matrix may have changed. The matrix has a column for each name in
-    ``data_sources``, and for any other data source that a sync has recorded. ``findings`` must be the environment's
-    open findings.
+    The table has one row per node and one column per data source. The columns include ``data_sources`` and any other
+    data source that a sync has recorded. ``findings`` must be the environment's open findings.
     """
     watch_problems = collect_watch_problems(findings)
     cache_version = (read_matrix_version(history.database, history.runs, environment_id), watch_problems)
@@ -132,7 +131,7 @@ def read_node_matrix(
 
 
 def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Problem]]:
-    """Return the failures among open findings, by node ID."""
+    """Convert the ``node-failed`` findings to ``Problem`` objects, grouped by node ID."""
     problems = defaultdict(list)
     for finding in findings:
         if finding.kind is FindingKind.NODE_FAILED and finding.node:
@@ -141,7 +140,10 @@ def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Proble
 
 
 def filter_rows(rows: Sequence[NodeRow], node_text: str | None, status: str | None) -> Sequence[NodeRow]:
-    """Return the rows whose ID or FQDN contains ``node_text``, and that have a data source with ``status``."""
+    """Filter the node rows by name and status.
+
+    A node matches if its ID or FQDN contains ``node_text`` and one of its data sources has the given ``status``.
+    """
     if node_text:
         text = node_text.casefold()
         rows = [row for row in rows if text in row.node.casefold() or text in (row.fqdn or "").casefold()]

@@ -98,7 +98,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class MatrixResult:
-    """A page of the node matrix.
+    """One page of the table that shows the status of each data source on each node.
 
     Attributes:
         view: The response body.
@@ -113,7 +113,7 @@ class MatrixResult:
 
 @dataclass(frozen=True)
 class NodeStates:
-    """The number of nodes in each state, and the distinct deployment states of the environment's synced keys."""
+    """The number of nodes in each state, and the deployment states that occur among the synced keys."""
 
     counts: dict[str, int]
     deployments: tuple[DeploymentState, ...]
@@ -243,7 +243,7 @@ class StatusReader:
         return MatrixResult(view, is_fresh, (files.cache_version, limit, query))
 
     def count_node_states(self, environment_id: int) -> NodeStates:
-        """Return the number of nodes in each state. The counts are the same as in the node matrix."""
+        """Return the number of nodes in each state. ``get_matrix`` reports the same numbers."""
         files = self._read_files(environment_id)
         return NodeStates(files.node_state_counts, files.deployments)
 

@@ -79,7 +79,7 @@ class RunNodeItem(Body, kw_only=True):
 
 
 class UnsafeChangeItem(UnsafeChangeOutput, frozen=True):
-    """A change on a node that was withheld because it removes too many keys."""
+    """A change that a sync withheld because it would remove too many keys from a node's document."""
 
     node: str
 
@@ -117,7 +117,7 @@ class EnvironmentLinks(Body, kw_only=True):
 class NodeSummary(Body, kw_only=True):
     """The number of nodes in an environment, and the IDs of the nodes that need attention.
 
-    ``edited`` lists the nodes with manual edits that a sync uploaded in the last seven days.
+    ``edited`` lists the nodes from which a sync uploaded manual edits in the last seven days.
     """
 
     count: Count
@@ -147,7 +147,7 @@ class EnvironmentStatus(Body, kw_only=True):
 
 
 class EnvironmentSummary(EnvironmentStatus, kw_only=True):
-    """The status of an environment, with the progress of its overridden keys.
+    """The status of an environment, including how many overridden keys are pending, synced and deployed.
 
     ``overridden_keys`` is null if the environment has no overridden keys.
     """
@@ -163,7 +163,10 @@ class EnvironmentPage(Body, kw_only=True):
 
 
 class MatrixColumn(Body, kw_only=True):
-    """A data source in the node matrix. ``status`` and ``links`` are null if no tenant owns the data source."""
+    """A data source's column in the node status table.
+
+    ``status`` and ``links`` are null if no tenant owns the data source.
+    """
 
     name: str
     tenant: str | None = None
@@ -180,9 +183,10 @@ class NodeProblemItem(Body, kw_only=True):
 
 
 class MatrixRow(Body, kw_only=True):
-    """A node in the matrix. ``statuses`` and ``states`` contain one entry per data source, in column order.
+    """A node's row in the status table, which has one column per data source.
 
-    A file can be in several states at the same time. ``overridden`` is true if there are overrides at the node level.
+    ``statuses`` and ``states`` contain one entry per column. Each entry in ``states`` is a list, because a file can be
+    in several states at the same time. ``overridden`` is true if there are overrides at the node level.
     """
 
     node: str
@@ -199,10 +203,10 @@ class MatrixRow(Body, kw_only=True):
 
 
 class MatrixView(Body, kw_only=True):
-    """A page of the node matrix, which shows the status of each data source on each node.
+    """One page of the table that shows the status of each data source on each node.
 
-    ``deployments`` lists the distinct deployment states of the synced keys. This list and the counts cover all nodes,
-    including nodes on other pages.
+    ``deployments`` lists the deployment states, such as "being deployed", that occur among the synced keys. This list
+    and the totals cover all nodes, including nodes on other pages.
     """
 
     environment: Count
@@ -219,9 +223,10 @@ class MatrixView(Body, kw_only=True):
 
 
 class OverrideItem(OverrideOutput, frozen=True):
-    """A rule or raw override with its masked value, and the tenant that owns its data source.
+    """A rule or raw override, including its value (with secrets masked) and the tenant that owns the data source.
 
-    For a raw override, ``document_author`` is the user who last wrote any key of the override's document.
+    For a raw override, ``document_author`` is the last user who wrote to the overrides document. That user may have
+    changed a different key.
     """
 
     tenant: str | None = None
@@ -231,7 +236,8 @@ class OverrideItem(OverrideOutput, frozen=True):
 class RemovedOverrideItem(Body, kw_only=True):
     """A removed or expired override, with the nodes that still need a sync or a deployment to complete the removal.
 
-    On ``unknown_nodes``, the removal is synced, but its deployment state could not be determined from Nailgun.
+    ``unknown_nodes`` lists the nodes on which the removal is synced, but Nailgun's data does not show whether it was
+    deployed.
     """
 
     key: list[str]
@@ -241,7 +247,10 @@ class RemovedOverrideItem(Body, kw_only=True):
 
 
 class OverrideChangeItem(Body, kw_only=True):
-    """A history entry that describes each changed override. ``number`` can be passed to the ``history`` command."""
+    """An entry in the override history, with a description of each override that changed.
+
+    ``number`` identifies the entry in the ``history`` command.
+    """
 
     number: Count
     time: datetime
@@ -251,7 +260,7 @@ class OverrideChangeItem(Body, kw_only=True):
 
 
 class OverridePage(Body, kw_only=True):
-    """A page of overrides, and their recent changes, newest first. The count covers all pages."""
+    """A page of overrides, with the recent override history (newest first). The total includes all pages."""
 
     environment: Count
     count: Count
@@ -394,7 +403,10 @@ class KeyMatchItem(Body, kw_only=True):
 
 
 class SearchView(Body, kw_only=True):
-    """The first matching nodes, and a page of the matching keys. The counts cover all matches."""
+    """Search results: the first few matching nodes, and one page of matching keys.
+
+    ``node_count`` and ``key_count`` are totals, which include the matches that are not listed.
+    """
 
     environment: Count
     node_count: Count
@@ -411,7 +423,7 @@ def build_environment_url(environment_id: int) -> str:
 
 
 def build_document_url(environment_id: int, data_source: str) -> str:
-    """Return the URL of a data source's layers and history."""
+    """Return the URL that shows a data source's values, overrides and version history."""
     return f"{build_environment_url(environment_id)}/resources/{quote_path(data_source)}"
 
 
@@ -531,7 +543,7 @@ def build_run_view(
 
 
 def build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
-    """Return a data source as a column of the matrix."""
+    """Return a data source's column for the node status table."""
     if owner is None:
         return MatrixColumn(name=name)
     return MatrixColumn(
@@ -550,7 +562,7 @@ def build_matrix_rows(
     states_by_node: Mapping[str, FileStates],
     roles_by_node: Mapping[str, tuple[str, ...]],
 ) -> list[MatrixRow]:
-    """Return nodes as rows of the matrix."""
+    """Return the rows of the node status table, one per node."""
 
     @cache  # Most rows have the same states.
     def format_states(states: tuple[SyncState | None, ...]) -> tuple[str | None, ...]:

@@ -1,8 +1,10 @@
 """Check an environment for the ``watch`` command: compute a sync plan, and store the findings (U29).
 
-A check, which is stored as a ``WatchRound``, does not lock the environment, so it never delays a sync. However, a
-half-finished sync would look like drift. The environment is therefore skipped if a sync is running or starts during the
-check. It is also skipped during a Fuel deployment, because Fuel rewrites the files between the stages.
+A check does not lock the environment, so it never delays a sync. However, a half-finished sync would look like drift.
+The environment is therefore skipped if a sync is running or starts during the check. It is also skipped during a Fuel
+deployment, because Fuel rewrites the files between the stages.
+
+The result of each check is stored as a ``WatchRound``.
 """
 
 from __future__ import annotations

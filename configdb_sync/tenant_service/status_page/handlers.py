@@ -57,7 +57,7 @@ def show_node(request: Request[Query]) -> ApiResponse:
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
-    """Search the names, roles and settings of all nodes. Secrets never match (U26)."""
+    """Search the names, roles and settings of all nodes. Secret values are not searched (U26)."""
     reader = open_status_reader(request)
     return _respond_with_etag(request, reader.search(request.environment, request.query))
 
@@ -92,7 +92,7 @@ def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
 
 
 def show_document(request: Request[DocumentQuery]) -> ApiResponse:
-    """Show the layers or the history of a data source at a level."""
+    """Show a data source's values, overrides and effective data at a level, or its version history."""
     reader = open_status_reader(request)
     get_view = reader.get_history if request.query.show == "history" else reader.get_layers
     return _respond_with_etag(request, get_view(request.environment, request.data_source, request.query))

@@ -125,7 +125,7 @@ def enable_navigation(context: ServiceContext, environ: WSGIEnvironment, match: 
 
 
 def render_error(context: ServiceContext, environ: Environ, error: HTTPError, request_id: str) -> ApiResponse:
-    """Return the error page, or a bare redirect."""
+    """Return an HTML error page. If ``error`` has a 3xx status, return a redirect without a body instead."""
     if error.status < 400:
         return ApiResponse(error.status, headers=(*error.headers, *SECURITY_HEADERS))
     variables = html.build_base_context(context.clock.now()) | {
@@ -241,7 +241,7 @@ def list_findings(request: Request[SearchQuery]) -> ApiResponse:
 
 
 def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
-    """Render the lookup form, and the result once it is filled in."""
+    """Render the lookup form. If the form has been filled in, also render the lookup result."""
     form, view = request.query, None
     if form.node and form.key:
         query = LookupQuery(node=form.node, key=form.key, merge=form.merge)
@@ -250,7 +250,10 @@ def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
 
 
 def show_document(request: Request[DocumentQuery]) -> ApiResponse:
-    """Render the layers or the history of a data source, by default the layers at the root level."""
+    """Render a data source's values, overrides and effective data, or its version history if requested.
+
+    The level defaults to the root level.
+    """
     reader, query = open_status_reader(request), request.query
     view: LayersView | HistoryView
     if query.show == "history":

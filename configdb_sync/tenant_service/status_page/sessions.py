@@ -62,10 +62,13 @@ class Sessions(Protocol):
         """Check the submitted credentials and return a cookie value. Raises ``HTTPError`` 401 or 503."""
 
     def authenticate(self, cookie: str, now: float, client_address: str) -> Caller:
-        """Return the caller that a cookie identifies. Raises ``HTTPError`` 401 if it is invalid or expired, or 503."""
+        """Return the caller that a cookie identifies.
+
+        Raises ``HTTPError`` 401 if the cookie is invalid or expired, or 503 if it cannot be checked.
+        """
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
-        """Revoke the session's external token, if there is one, and return the cookie's expiry time.
+        """Revoke the session's Keystone token, if there is one, and return the cookie's expiry time.
 
         Raises ``HTTPError`` 401 if the cookie is invalid, or 503 if it cannot be checked.
         """
@@ -199,7 +202,7 @@ class KeystoneSessions(Sessions):
         return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self._decrypt(cookie), "REMOTE_ADDR": client_address})
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
-        """Revoke the token in Keystone, because other services would accept it too."""
+        """Revoke the session's Keystone token, which would otherwise remain valid for other services."""
         self.authenticate(cookie, now, client_address)
         try:
             self.revoke(self._decrypt(cookie))

@@ -99,14 +99,17 @@ class SignIn:
         return caller
 
     def sign_out(self, environ: Environ) -> ApiResponse:
-        """End all sessions of the request, and clear the cookie. Raises ``HTTPError``."""
+        """End the session for each session cookie in the request, and clear the cookie. Raises ``HTTPError``."""
         _check_origin(environ)
         for cookie in _read_cookies(environ, self._cookie_name):
             self._end_session(cookie, environ)
         return _redirect(SIGN_IN_URL, self._build_cookie_header("", max_age=0))
 
     def sign_in(self, environ: Environ, normalize_url: Callable[[str], str | None]) -> ApiResponse:
-        """Handle the submitted form. ``normalize_url`` makes its ``next`` field safe. Raises ``HTTPError``."""
+        """Handle the submitted sign-in form. Raises ``HTTPError``.
+
+        ``normalize_url`` converts the form's untrusted ``next`` field to a safe redirect target.
+        """
         _check_origin(environ)
         form = _read_form(environ)
         next_url = normalize_url(form.get("next", ""))

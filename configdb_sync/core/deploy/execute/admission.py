@@ -1,8 +1,9 @@
 """Block a change on all nodes when its rollout starts, and then unblock it for one batch at a time (U39).
 
-This state is stored in an *attempt* record, whose life cycle is described in ``core.overrides.attempts``. Safety
-depends only on the initial blocking. If a later step fails or never runs, the change remains blocked on all nodes whose
-batch has not started.
+This state is stored in an *attempt* record, whose life cycle is described in ``core.overrides.attempts``.
+
+Only the first step, which blocks the change, is essential for safety. If a later step fails or never runs, the change
+remains blocked on all nodes whose batch has not started.
 """
 
 from __future__ import annotations
@@ -35,7 +36,10 @@ def check_retry(rollout: Rollout) -> None:
 
 
 def begin_attempt(rollout: Rollout, plan: RolloutPlan) -> None:
-    """Block the planned changes on all nodes except ``plan.first_ids``. Raises ``ConfigDBSyncError``."""
+    """Block the planned changes on all nodes except the nodes that are synced first (``plan.first_ids``).
+
+    Raises ``ConfigDBSyncError``.
+    """
     if plan.is_noop:
         return
     # Also block the keys that do not need a batch, because they may depend on a key that does. This happens when a rule
@@ -60,8 +64,10 @@ def admit_batch(rollout: Rollout, batch: Batch) -> None:
 def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
     """Record which nodes passed their checks, and unblock the change if the rollout succeeded.
 
-    Errors are added to the report instead of being raised. Pass ``is_final=False`` after completing a batch that an
-    earlier rollout left unfinished, when the current rollout is still to run.
+    Errors are added to the report instead of being raised.
+
+    A rollout may begin by completing a batch that an earlier rollout left unfinished. Pass ``is_final=False`` after
+    such a batch, because the rollout's own batches have not run yet.
     """
     report = rollout.report
     is_complete = not (report.errors or report.undeployed or report.unstarted_ids or report.is_declined)
@@ -170,7 +176,10 @@ def build_failure(
 
 
 def build_block_request(failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> AttemptRequest:
-    """Build a request to block keys that Fuel has already applied to the nodes. See ``AttemptEditor.block``."""
+    """Build a request to block a failed change after Fuel has already deployed it to some nodes.
+
+    See ``AttemptEditor.block``.
+    """
     reason = f"a change failed on {format_node_ids(failure.node_ids)}"
     return AttemptRequest(
         lambda editor: editor.block(failure, keys, new_ids), _list_top_level(keys), failure_reason=reason
@@ -208,8 +217,8 @@ def _list_top_level(keys: KeyDigests) -> frozenset[str]:
 def remove_from_files(rollout: Rollout) -> None:
     """Sync the nodes whose Hiera files still contain a change that failed in this rollout.
 
-    The plugin's stages would remove the change during the next deployment, but they do not run when an operator starts
-    individual tasks manually.
+    During a normal deployment, the plugin's stages would remove the change from the files. However, the stages do not
+    run when an operator starts individual tasks, so those tasks would apply the failed change.
     """
     if not rollout.report.failures:
         return

@@ -199,7 +199,8 @@ def _roll_back(rollout: Rollout, open_batch: OpenBatch) -> None:
 def restore_leftovers(rollout: Rollout, batch: Batch) -> None:
     """Restore the options that an earlier rollback failed to restore.
 
-    Otherwise, the new batch would back up the bad values as if they were the previous ones.
+    Call this function before a new batch backs up the configuration files. Otherwise, the backups would contain the
+    values that should have been rolled back.
     """
     unrestored = rollout.transactions.journal.load().unrestored
     options = {node_id: unrestored[node_id] for node_id in batch.keys if node_id in unrestored}

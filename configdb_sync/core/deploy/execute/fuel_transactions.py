@@ -89,7 +89,7 @@ class FuelTransactions:
             )
 
     def list_warnings(self, plan: RolloutPlan) -> list[str]:
-        """Return warnings about current conditions that would delay or prevent a rollout, or deploy extra changes."""
+        """Return warnings if a rollout that started now would be delayed, be refused, or deploy extra changes."""
         if self.journal.load().open_batch is not None:
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
@@ -145,7 +145,7 @@ class FuelTransactions:
         noop: bool,
         has_saved_changes: bool = False,
     ) -> OpenBatch:
-        """Request a deployment of the batch from Nailgun, and record it in the rollout journal.
+        """Record the batch in the rollout journal, and ask Nailgun to deploy it.
 
         Raises ``RunRefusedError`` or ``RunOutcomeUnknownError``.
         """
@@ -232,7 +232,10 @@ class FuelTransactions:
         return min(100 * ended_count // len(runs), 99) if runs else 0
 
     def forget(self, open_batch: OpenBatch, history_id: int) -> None:
-        """Delete a finished transaction, so that Fuel continues to treat saved changes as undeployed (U39).
+        """Delete a finished transaction from Nailgun's history (U39).
+
+        Changes may have been saved in Fuel but not deployed yet. If the transaction remained in the history, Fuel would
+        treat those changes as deployed.
 
         ``history_id`` is the result of ``find_history_id``. Raises ``RolloutFailedError`` if the transaction could not
         be deleted in time, in which case Fuel may skip a saved change.

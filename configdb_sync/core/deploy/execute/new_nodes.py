@@ -1,9 +1,10 @@
 """Restart the services on newly installed nodes, so that they read their overridden options (U38).
 
 If no Puppet manifest declares an option, Fuel writes it only after starting the service, so a restart is required.
-Normally only ``deploy`` may restart services. A new node does not host instances yet, so the ``post`` stage starts a
-background job for the restart. New controllers are excluded because they already serve requests. They are left to
-``deploy``, which checks the other controllers first.
+
+Normally, only ``deploy`` may restart services. New nodes are an exception, because they do not host instances yet. The
+``post`` stage starts a background job that restarts their services. New controllers are excluded because they already
+serve requests. Their services are restarted by ``deploy``, which checks the other controllers first.
 
 The same job checks existing nodes on which Fuel deployed a change outside a rollout. See ``verify.unverified_changes``.
 """
@@ -70,7 +71,9 @@ class NewNodeFinisher:
         return sorted(changes.keys() - silent_ids, key=natural_sort_key)
 
     def finish(self, nodes: Mapping[str, NodeChanges]) -> list[str]:
-        """Write the options on new nodes, and restart the services on one node first and then on the rest.
+        """Write the service options on new nodes, and restart their services.
+
+        The services are restarted on one node first, and then on all remaining nodes.
 
         Returns the IDs of the processed nodes. Raises ``RolloutFailedError`` or ``BusError``.
         """

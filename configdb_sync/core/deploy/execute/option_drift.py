@@ -4,10 +4,11 @@ The ``watch`` and ``deploy`` commands use this module. It detects two cases:
 
 - An *edit*: the configuration file no longer contains the overridden value.
 - A *reset*: the file is correct, but a daemon may have read a different version of it. This happens when a Fuel task
-  writes the base value and restarts the daemon, and ``create_resources`` then rewrites the override without another
-  restart.
+  writes the value without overrides and restarts the daemon. Puppet's ``create_resources`` then writes the overridden
+  value again, but does not restart the daemon.
 
-In both cases the key is marked as undeployed again, so the status and the rollout plan need no special handling.
+In both cases the key is marked as undeployed again. It then appears in the status and the rollout plan like any other
+undeployed key.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ def list_deployed_options(tracked: Deployments, node_ids: Collection[str] | None
 def mark_reset_options(
     tracker: DeploymentTracker, transactions: FuelTransactions, services: NodeServices, node_ids: Collection[str]
 ) -> list[OptionEdit]:
-    """Find deployed options whose daemons Fuel may have restarted with another value, and mark them as undeployed.
+    """Mark an option as undeployed if Fuel may have restarted its daemon while the file had a different value.
 
     Call this function only after the Fuel tasks on these nodes have finished. It sends one request to each node that
     has a deployed option, and returns the affected options. Raises ``ConfigDBSyncError``.
@@ -87,7 +88,10 @@ def mark_reset_options(
 
 @dataclass(frozen=True)
 class OptionEditFinder:
-    """Compares service configuration files with the overrides. It does not need a lock or modify any node."""
+    """Compares service configuration files with the overrides.
+
+    The comparison does not modify any node, and does not require a lock.
+    """
 
     finder: ChangeFinder
     view: OverrideView

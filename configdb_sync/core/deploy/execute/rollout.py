@@ -59,13 +59,13 @@ class RolloutTarget(Protocol):
         """Return the undeployed changes by node ID. Nodes that were removed from the environment are omitted."""
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
-        """Return the history entries to undo in order to revert the given ``(node ID, key)`` pairs."""
+        """Return the history entries that changed the given ``(node ID, key)`` pairs. Undoing them reverts the keys."""
 
     def change_attempts(self, open_batch: AttemptRequest, /) -> BlockedChanges:
         """Update the stored record of blocked changes. See ``OverrideEditor.change_attempts``."""
 
     def refresh(self) -> None:
-        """Bring the keys' status and the findings up to date."""
+        """Refresh the findings and the deployment status of the overridden keys."""
 
 
 @dataclass
@@ -134,15 +134,22 @@ class Rollout:
         return [node_id for node_id in node_ids if node_id not in synced_ids]
 
     def discard_copies(self, node_ids: Collection[str]) -> None:
-        """Delete the configuration file backups on the nodes that are no longer needed for a rollback or revert."""
+        """Delete obsolete backups of configuration files from the given nodes.
+
+        A backup is obsolete when it is no longer needed for a rollback or revert.
+        """
         if node_ids:
             self.services.discard_saved_options(node_ids, self.tracker.list_keys())
 
     @property
     def is_probe_missing(self) -> bool:
-        """Whether the rollout was started with neither ``--check`` nor ``--allow-stop check:command``."""
+        """Whether the operator neither gave a ``--check`` command nor waived it with ``--allow-stop check:command``."""
         return self.probe is None and not self.health.may_stop(PROBE_ITEM)
 
     def lacks_probe(self, open_batch: OpenBatch) -> bool:
-        """Return whether a batch was started with ``--check``, but this run neither repeats nor waives the check."""
+        """Return whether an unfinished batch requires a ``--check`` command that this rollout does not have.
+
+        A batch that was started with ``--check`` must also be resumed with ``--check``, unless the operator passes
+        ``--allow-stop check:command``.
+        """
         return self.is_probe_missing and any(PROBE_ITEM in items for items in open_batch.services.values())

@@ -1,9 +1,9 @@
 """Decide whether a rollout may run tasks while Fuel has changes that are saved but not deployed (U34, U39).
 
 Running tasks in this situation has two effects. First, the nodes in the batch receive the saved changes early, which is
-unavoidable. Second, Nailgun records in the transaction history that the tasks have applied the changes, so Deploy
-Changes would skip those tasks on all other nodes. To prevent the second effect, ``FuelTransactions.forget`` deletes the
-transaction as soon as it finishes.
+unavoidable. Second, Nailgun records in the transaction history that the tasks have applied the changes, so Fuel's
+"Deploy Changes" action would skip those tasks on all other nodes. To prevent the second effect,
+``FuelTransactions.forget`` deletes the transaction as soon as it finishes.
 
 This module performs no I/O.
 """
@@ -25,7 +25,7 @@ class UndeployedChangesError(UnsafeError):
 
 @dataclass(frozen=True)
 class SavedChanges:
-    """The changes that are saved in Fuel and waiting for Deploy Changes.
+    """The changes that were saved in Fuel, but not yet applied with Fuel's "Deploy Changes" action.
 
     Attributes:
         are_disruptive: Whether the changes affect the networks or the set of controllers. A node that receives such
@@ -53,8 +53,8 @@ class SavedChanges:
     def check(self, *, is_repair: bool, is_allowed: bool) -> None:
         """Raise ``UndeployedChangesError`` if saved changes prevent the rollout from running tasks.
 
-        Saved changes are accepted if the operator has allowed them. A rollout that repairs a failed node also accepts
-        them, unless they are disruptive.
+        The tasks may run if the operator has allowed saved changes (``is_allowed``). They may also run to repair a
+        failed node (``is_repair``), unless the saved changes affect the networks or the set of controllers.
         """
         if not self.names or is_allowed or (is_repair and not self.are_disruptive):
             return

@@ -1,8 +1,8 @@
 """Write service options and restart daemons, either after Fuel tasks or instead of them (U34, U37, U38, U40).
 
-Fuel never removes a service option, and writes a new option only after starting the service. This module therefore
-ensures that each daemon that uses a changed option was started after its configuration file was written.
-``verify.health`` then checks that the daemon works.
+Fuel never removes a service option, and writes a new option only after starting the service. A daemon can therefore be
+running with outdated options. This module ensures that every affected daemon is started after the change is written to
+its configuration file. ``verify.health`` then checks that the daemon works.
 """
 
 from __future__ import annotations
@@ -125,10 +125,13 @@ class ServiceSupervisor:
             self.nodes.back_up_files({node_id: {} for node_id in node_ids}, _list_originals(node_ids, tracked))
 
     def ensure_options(self, batch: Batch, changes: Mapping[str, NodeChanges]) -> dict[str, RolloutFailedError]:
-        """Write any options of a synced batch that are missing from the files, and return errors by node ID.
+        """Write a batch's options to the configuration files, unless the files already contain them.
+
+        The nodes must have been synced first. Returns any errors by node ID.
 
         This method is also called after Fuel tasks, because successful tasks do not prove that an option was written.
-        If any entry has a ``notify`` parameter, the tasks silently skip all options that no manifest declares.
+        For example, if any entry under the ``configuration`` key has a ``notify`` parameter, the tasks write only the
+        options that a Puppet manifest declares. They silently skip the rest.
         """
         if self.nodes is None:
             return {}
@@ -158,7 +161,7 @@ class ServiceSupervisor:
             self.nodes.require_quorum([node_id for node_id, items in baseline.items() if QUORUM_ITEM in items])
 
     def remove_options(self, batch: Batch) -> None:
-        """Remove options that are no longer overridden from their configuration files.
+        """Delete service options from the configuration files after their overrides have been removed.
 
         Puppet does not remove an option when it stops managing it, and there is no way to tell which options Fuel
         manages. Call this method before the Fuel tasks run, so that they can write the base value if there is one.
@@ -181,9 +184,14 @@ class ServiceSupervisor:
     def revive(self, batch: Batch, down: Mapping[str, Collection[str]]) -> None:
         """Start the daemons that an earlier rollout left down. Raises ``RolloutFailedError``.
 
-        This covers two cases that Fuel tasks cannot repair. Fuel starts a daemon before it corrects an option that no
-        manifest declares, and it does not start a daemon that Pacemaker has given up on. Other stopped daemons are not
-        started, because the tasks may have left them stopped on purpose.
+        This method handles two cases in which Fuel tasks cannot repair a daemon:
+
+        - The faulty option is not declared in any manifest. Fuel corrects such an option only after it has tried to
+          start the daemon.
+
+        - Pacemaker has given up on the daemon, so Fuel does not start it.
+
+        Other stopped daemons are not started, because the tasks may have left them stopped on purpose.
         """
         if self.nodes is None:
             return
@@ -206,8 +214,8 @@ class ServiceSupervisor:
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
         """Restart only the daemons that have not read the changed options. Raises ``RolloutFailedError``.
 
-        Returns, by node ID, the resource types (such as ``nova_config``) whose changes a daemon may still not have
-        read.
+        Some changes may still not be in effect afterwards. Returns the Puppet resource types of those options, such as
+        ``nova_config``, by node ID.
         """
         unread_types: dict[str, set[str]] = {}
         for node_id, keys in batch.keys.items():

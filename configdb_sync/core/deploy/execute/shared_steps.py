@@ -5,8 +5,8 @@
 3. ``inspect_batch`` compares the health of the nodes with the baseline.
 4. ``close_batch`` marks the batch as finished in the journal.
 
-A batch is closed only after the tracker has stored its result. If the process is killed earlier, the next rollout
-repeats the steps.
+A batch is closed only after the deployment tracker has recorded which keys were deployed. If the process is killed
+earlier, the next rollout repeats the steps.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ class BatchResult(NamedTuple):
     Attributes:
         healthy_ids: The nodes on which every step succeeded.
         down: The health items that are no longer healthy, by node ID. Includes other members of the same cluster.
-        unread: The resource types whose changed options a daemon may not have read, by node ID.
+        unread: The Puppet resource types (such as ``nova_config``) with changes that may not be in effect yet, by node
+            ID.
         failed: The subset of ``down`` that is attributed to this batch.
     """
 
@@ -46,7 +47,7 @@ class BatchResult(NamedTuple):
 
 
 def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
-    """Return the health items that must be healthy after a batch, by node ID."""
+    """Return the services and other health items that must be healthy after a batch, by node ID."""
     down = rollout.transactions.journal.load().stopped_services
     options = {option for node_options in batch.known_options.values() for option in node_options}
     programs = {program for option in options for program in list_affected_programs(*option)}
@@ -69,7 +70,8 @@ def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
 def activate_options(rollout: Rollout, open_batch: OpenBatch) -> Mapping[str, Collection[str]] | None:
     """Write a batch's options, and restart the daemons that use them.
 
-    Returns the resource types that a daemon may still not have read, by node ID, or None if a step failed.
+    Some changes may still not be in effect afterwards. Returns the Puppet resource types of those options, such as
+    ``nova_config``, by node ID. Returns None if a step failed.
     """
     batch = open_batch.batch
     changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) or batch.is_direct else {}
@@ -130,8 +132,9 @@ def inspect_batch(
 ) -> BatchResult:
     """Check the health of the nodes after a batch, and run the ``--check`` command.
 
-    The health check runs even after a failure, because a service is then most likely to be down. For example, a batch
-    with nodes 4 and 5 has these results:
+    The health check runs even after a failure, because a service is then most likely to be down.
+
+    The table shows which nodes are considered healthy after a batch with nodes 4 and 5:
 
     ==========================================  =============
     event                                       healthy nodes
@@ -180,9 +183,10 @@ def check_health(
     *,
     is_rollback: bool = False,
 ) -> dict[str, frozenset[str]]:
-    """Report the health items that are no longer healthy, and return them by node ID.
+    """Check the nodes, and report any services or other health items that are no longer healthy.
 
-    If a node does not respond, all of its expected items are returned.
+    Returns these items by node ID. If a node does not respond, all items expected on that node are treated as
+    unhealthy.
     """
     baseline = {
         node_id: items for node_id in open_batch.services if (items := open_batch.services[node_id] - {PROBE_ITEM})
@@ -218,7 +222,8 @@ def close_batch(
 ) -> None:
     """Mark a batch as finished in the rollout journal.
 
-    If ``rollback`` is given, it is recorded in the same write, so that it cannot be lost if the process is killed.
+    ``rollback`` is the rollback to perform next, if any. It is saved in the same journal update, so that it cannot be
+    lost if the process is killed.
     """
     rollout.tracker.record_unverified(dict.fromkeys(batch.keys))
     journal = rollout.transactions.journal
@@ -228,7 +233,11 @@ def close_batch(
 def report_outcome(
     rollout: Rollout, batch: Batch, healthy_ids: Collection[str], unread: Mapping[str, Collection[str]]
 ) -> None:
-    """Report a batch's outcome from the tracked key states, so that the report never contradicts ``status``."""
+    """Add a batch's outcome to the rollout report.
+
+    The outcome is based on the recorded deployment state of each key, so the report always agrees with the ``status``
+    command.
+    """
     rollout.target.refresh()
     nodes = rollout.target.find_changes(batch.node_ids)
     remaining = {

@@ -57,15 +57,17 @@ def build_plan(
 ) -> RolloutPlan:
     """Plan the rollout of the changed keys.
 
-    Cluster members are deployed first, one at a time. Each canary node follows alone, and then the remaining nodes in
-    batches. For example, controllers 1 to 3, compute nodes 4 to 8 and a batch size of 2 produce the batches [1], [2],
-    [3], [4], [5, 6] and [7, 8].
+    Members of a service cluster, such as the controllers, are deployed first, one at a time. Next, each canary node is
+    deployed alone, to test the change before other nodes receive it. The remaining nodes follow in batches. For
+    example, controllers 1 to 3, compute nodes 4 to 8 and a batch size of 2 produce the batches [1], [2], [3], [4], [5,
+    6] and [7, 8].
 
     Every node that needs a deployment appears in exactly one place: a batch, ``left_out`` or ``postponed_ids``. In the
     example, if node 6 is offline and node 8 is not selected, the last batch is [5, 7].
 
-    Nodes that run Fuel tasks never share a batch with nodes that only need service options written. If node 7 only
-    needs an option while the other nodes need the ``debug`` key, node 7 forms a separate, final batch.
+    Nodes that run Fuel tasks never share a batch with nodes that only need service options written. For example,
+    suppose that only a service option changes on node 7, while the Hiera key ``debug`` changes on the other nodes. Node
+    7 then forms a separate, final batch.
 
     Args:
         nodes: All nodes of the environment.

@@ -49,7 +49,8 @@ def find_key_obstacle(
 
     Args:
         desired: The option values that the node's overrides specify.
-        restorable: Formerly overridden options whose original values are known and still current in Fuel (U40).
+        restorable: The options that can be restored now that their overrides are removed. Their original values are
+            known, and Fuel has not changed those values since (U40).
     """
     for key in keys:
         name, released = format_key(key.key), key.released_options
@@ -64,8 +65,10 @@ def find_key_obstacle(
 def find_data_obstacle(documents: Documents, masker: Masker) -> str | None:
     """Return the reason why a node's effective data may cause Fuel tasks to skip options, or None.
 
-    The data includes Fuel's ``openstack-config`` files. ``configuration.mysql`` and ``notify`` entries are accepted,
-    because they only stop Fuel's final options task, which then leaves the files unchanged.
+    The data includes Fuel's ``openstack-config`` files.
+
+    ``configuration.mysql`` and ``notify`` entries are not reported. They only stop Fuel's final task for writing
+    service options. That task then leaves the configuration files unchanged, so directly written options are preserved.
     """
     entries: set[KeyPath] = set()
     for document in documents.values():

@@ -1,7 +1,8 @@
 """Determine which daemons must restart after an option changes, and whether their files allow a restart (U40).
 
-A daemon is restarted if it takes the option from the changed file and started before the file was written. A daemon can
-read several files, in which case the last one wins. For example, if ``neutron.conf:DEFAULT/debug`` changes:
+A daemon is restarted if two conditions hold: it reads the option from the changed file, and it has been running since
+before the change. A daemon can read several files, in which case the last one wins. For example, if
+``neutron.conf:DEFAULT/debug`` changes:
 
 ======================  =================================  =================================
 daemon                  situation                          outcome
@@ -54,8 +55,8 @@ def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
 def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> Iterator[tuple[str, str]]:
     """Yield ``(node ID, message)`` for each existing configuration line that would make a restart fail.
 
-    The options that the rollout changes are excluded. Any other invalid line was added after the daemon started, and
-    rolling back the batch would not remove it. Raises ``BusError``.
+    Lines that set the rollout's own options are ignored. Any other invalid line must have been added after the daemon
+    started. Such a line is dangerous, because rolling back the batch would not remove it. Raises ``BusError``.
     """
     files = {node_id: _collect_files(node_facts) for node_id, node_facts in nodes.items()}
     for node_id, node_files in files.items():

@@ -51,7 +51,8 @@ class ValueFinder:
     ) -> tuple[PlannedValue, ...]:
         """Return the individual values that change under a node's ``keys``, with secrets masked.
 
-        If no nested value of a key changes, the key is returned as a whole.
+        For example, the key ``rabbit`` may produce an entry for ``rabbit.user``. If none of a key's nested values
+        change, the result contains one entry for the whole key.
         """
         data, paths = rendering.data, {key.path for key in keys}
         values: list[PlannedValue] = []

@@ -77,7 +77,10 @@ class PlanOptionCheck:
         return add_skipped_keys(add_endangered_files(plan, due, self._read_files(plan)), settled, ignored)
 
     def hide_skipped_keys(self, changes: NodeChanges) -> NodeChanges:
-        """Return a node's changes without the ``skipped_keys``, unless their overrides have changed again."""
+        """Return a node's changes without the keys that the last plan skipped.
+
+        A skipped key is included again if its override has changed since that plan.
+        """
         effects = {key.effect for key in self.skipped_keys.get(changes.node.id, ())}
         return drop_keys(changes, [key for key in changes.keys if key.effect in effects])
 

@@ -110,7 +110,7 @@ def add_preflight_problems(
 
 
 def add_endangered_files(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], replies: FileReplies) -> RolloutPlan:
-    """Return a copy of the plan that warns about configuration files that Fuel tasks would damage.
+    """Return a copy of the plan with a warning for each configuration file that Fuel tasks would damage.
 
     If the plan changes an option in such a file, an error is added instead of a warning.
     """
@@ -204,7 +204,11 @@ def _find_settled_keys(changes: NodeChanges) -> tuple[ChangedKey, ...]:
 
 
 def find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
-    """Return the keys that have no effect, because every daemon reads one of their options from another place."""
+    """Return the changed keys that would have no effect on the node.
+
+    A key is returned if it sets an option that every daemon takes from a source with higher priority, such as another
+    configuration file.
+    """
     options = _find_ignored_options(changes, facts)
     return tuple(key for key in _iter_option_keys(changes) if key.options & options)
 

@@ -34,7 +34,11 @@ class Hazard(NamedTuple):
 
     @property
     def globs(self) -> tuple[str, ...]:
-        """The globs in ``keys``, plus the input keys from which Fuel's ``globals`` task derives a matching key."""
+        """The globs in ``keys``, plus the keys that affect a risky key indirectly.
+
+        Fuel's ``globals`` task computes some keys from other keys. If a computed key is risky, its inputs are risky
+        too.
+        """
         inputs = (
             name
             for name, patterns in DERIVED_KEYS.items()
@@ -103,5 +107,8 @@ HAZARDS = (
 
 
 def match_keys(names: Iterable[str], globs: Collection[str]) -> list[str]:
-    """Return the names that match a glob or are nested in a match. For example, ``rabbit`` covers ``rabbit.user``."""
+    """Return the key names that match a glob, or whose parent key matches a glob.
+
+    For example, the glob ``rabbit`` selects both ``rabbit`` and ``rabbit.user``.
+    """
     return [name for name in names if any(fnmatchcase(name, glob) or fnmatchcase(name, f"{glob}.*") for glob in globs)]

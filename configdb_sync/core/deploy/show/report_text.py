@@ -22,7 +22,7 @@ def format_progress(transaction: TransactionResult) -> str:
 
 
 def format_still_open(line: str) -> str:
-    """Prefix an entry of ``RolloutReport.still_open`` with its label."""
+    """Return the report line for an unresolved problem from ``RolloutReport.still_open``."""
     return f"Still open: {line}"
 
 

@@ -38,7 +38,7 @@ def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]],
 
 
 def find_last_change(history: Sequence[Change], node: Node, key: KeyPath) -> Change | None:
-    """Return the newest history entry that has changed a key's overrides on a node, if it is still kept."""
+    """Return the newest history entry that changed a key's overrides on a node, or None if none is stored."""
     return next((change for change in reversed(history) if _concerns(change, node, key)), None)
 
 

@@ -102,13 +102,19 @@ class HealthMonitor:
     _timed_out_ids: set[str] = field(default_factory=set, init=False)
 
     def begin_watching(self, node_ids: Collection[str]) -> None:
-        """Take an initial health sample, so that services that remain unchanged need no wait before their batch."""
+        """Take the first health sample of each node.
+
+        A service must be observed for some time before it is considered stable. Starting early avoids a wait before
+        each batch.
+        """
         self._record([node_id for node_id in node_ids if node_id not in self._histories])
 
     def take_baseline(
         self, node_ids: Collection[str], down: Mapping[str, frozenset[str]], programs: Collection[str] | None = None
     ) -> dict[str, frozenset[str]]:
-        """Return the health items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
+        """Return the health items (such as ``nova-api``) that must be healthy after a batch, by node ID.
+
+        Raises ``RolloutFailedError``.
 
         Args:
             down: The items that an earlier rollout left down. They are required in addition to the currently healthy
@@ -134,7 +140,8 @@ class HealthMonitor:
         """Return the replicated services that must remain healthy on the other controllers, by node ID.
 
         Deploying one controller can break the others, because its tasks also change accounts and Pacemaker resources.
-        Controllers that do not respond are omitted. Items in ``down`` are omitted even if they are currently running.
+        Controllers that do not respond are omitted. ``down`` lists the services that an earlier rollout left down.
+        These services are omitted even if they are running now.
         """
         return {
             peer_id: items
@@ -144,10 +151,11 @@ class HealthMonitor:
         }
 
     def list_healthy(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
-        """Return the currently healthy items of the given programs, by node ID. Raises ``RolloutFailedError``.
+        """Return the health items that belong to the given programs and are healthy now, by node ID.
 
-        A single sample is enough to show that a program was started. Programs that were already restarting repeatedly
-        before the batch are excluded.
+        This method does not wait for the items to stabilize, because one sample is enough to show that a program has
+        started. Programs that were already restarting repeatedly before the batch are excluded. Raises
+        ``RolloutFailedError``.
         """
         started = {node_id: set(names) - self.list_unstable_programs(node_id) for node_id, names in programs.items()}
         return {
@@ -160,7 +168,7 @@ class HealthMonitor:
         return set(map(get_program, self.unstable.get(node_id, ())))
 
     def list_unmanaged_programs(self, node_id: str) -> frozenset[str]:
-        """Return the programs that were running as unmanaged Pacemaker resources in the node's last sample."""
+        """Return the running programs whose Pacemaker resources were unmanaged in the node's last health sample."""
         return self._histories[node_id].latest.unmanaged if node_id in self._histories else frozenset()
 
     def review_unstable(self, node_ids: Collection[str]) -> None:
@@ -299,8 +307,9 @@ class HealthMonitor:
     def find_crashed(self, marks: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str] | NodeError]:
         """Return the daemons that have crashed since Fuel started a deployment outside a rollout (U42).
 
-        ``marks`` identifies each daemon's process before the deployment, by node ID and health item. A daemon whose
-        process is unchanged passes immediately. The result has the same format as for ``find_stopped``.
+        ``marks`` contains a process identifier for each daemon, by node ID and daemon name. The identifiers were
+        recorded before the deployment. A daemon that still has the same process passes the check immediately. The
+        result has the same format as for ``find_stopped``.
         """
         self._record(marks)
         errors: dict[str, frozenset[str] | NodeError] = {}

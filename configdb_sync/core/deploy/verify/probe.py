@@ -105,7 +105,7 @@ def _forward_output(descriptor: int) -> None:
 
 
 def describe_missing_probe(node_ids: Collection[str]) -> str:
-    """Return the error message for nodes that still need to pass an earlier ``--check`` command.
+    """Return the error message for nodes that have not yet passed the ``--check`` command of an earlier rollout.
 
     The operator must specify the command again. It is never stored, because it may contain a secret.
     """

@@ -1,8 +1,11 @@
 """Evaluate a node's health from a series of timed samples (U37, U43). This module performs no I/O.
 
-A daemon in a crash loop looks healthy in most individual samples. Each healthy item therefore carries a *mark*, such as
-its process ID. An item is *stable* once its mark has remained unchanged for ``SETTLE_SECONDS``. It has *failed* only if
-it behaves in a way that a correctly configured daemon never does. In all other cases, more samples are needed.
+A sample lists the state of each *health item*, such as the ``nova-api`` daemon. A daemon in a crash loop looks healthy
+in most samples. To reveal restarts, the sample also contains an identifier (*mark*) for each healthy item, such as its
+process ID.
+
+An item is *stable* once its identifier has not changed for ``SETTLE_SECONDS``. It has *failed* if it remains stopped,
+keeps crashing or keeps reporting an error. In all other cases, more samples are needed.
 """
 
 from __future__ import annotations
@@ -139,7 +142,7 @@ class HealthHistory:
 
     @property
     def stable(self) -> frozenset[str]:
-        """The items that have been healthy, with an unchanged mark such as a process ID, for ``SETTLE_SECONDS``."""
+        """The health items that have been healthy for ``SETTLE_SECONDS`` without restarting."""
         return frozenset(self.latest.healthy) - self.recently_changed
 
     def summarize(self) -> HealthSample | NodeError:

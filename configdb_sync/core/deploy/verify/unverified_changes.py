@@ -89,11 +89,14 @@ def describe_unverified_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: Rul
 
 
 def find_likely_causes(changes: Mapping[str, UnverifiedChange], down: Mapping[str, frozenset[str]]) -> KeyDigests:
-    """Return the keys to block, given the unverified changes and the daemons that are ``down``, both by node ID.
+    """Return the keys that probably caused an outage and should be blocked.
 
-    If a key that is new in this deployment could have caused the outage, all new keys are blocked together. Older keys
-    have already passed a check, so they are blocked only if no new key could be the cause. Otherwise, a single typo
-    would block all the options that the cloud has been running with.
+    ``changes`` contains the changes that Fuel deployed outside a rollout, and ``down`` contains the daemons that are
+    down. Both are keyed by node ID.
+
+    A key is *new* if no health check has passed since the node received it. If any new key could have caused the
+    outage, all new keys are returned. Older keys are considered only if no new key could be the cause. This prevents a
+    single typo from blocking options that were already working.
     """
     suspects = {
         key
@@ -120,7 +123,10 @@ class UnverifiedChangeChecker:
     health: HealthMonitor
 
     def record_baseline(self, keys: Mapping[str, Collection[UnverifiedKey]]) -> None:
-        """Store each node's unverified keys and its currently running daemons, without waiting for stability."""
+        """Record the daemons that are running on each node, together with the keys that no rollout has checked.
+
+        This method does not wait for the daemons to stabilize.
+        """
         self.health.begin_watching(keys)
         earlier, down = self.tracker.list_unverified(), self.journal.load().stopped_services
         changes = {}
@@ -137,8 +143,8 @@ class UnverifiedChangeChecker:
     def record_outages(self, changes: Mapping[str, UnverifiedChange]) -> dict[str, frozenset[str]]:
         """Check the daemons that unverified changes may affect, and record any outages in the rollout journal.
 
-        Only healthy nodes are marked as checked. Newly installed nodes have no baseline, so they are checked only for
-        the daemons that went down on other nodes.
+        Only healthy nodes are marked as checked. A newly installed node has no earlier state to compare with. On such a
+        node, a daemon is checked only if the same daemon went down on another node.
 
         Returns:
             The daemons that are crashing or have stopped, by node ID.

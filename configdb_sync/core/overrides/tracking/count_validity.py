@@ -4,8 +4,9 @@ Computing the key states requires reading every node's documents. Syncs and over
 of the nodes that they affect, so they store the resulting states in the tracker. These states remain valid until a rule
 expires or someone else writes to ConfigDB.
 
-A *validity marker* records the ConfigDB revision that the stored counts reflect. If a write may have been missed, the
-marker is not advanced, and the states are recomputed the next time that they are needed.
+The counts are stored with the ConfigDB revision for which they are correct. This stored revision is called the
+*validity marker*. It is updated only if the counts include every write since that revision. Otherwise, the states are
+recomputed the next time that they are needed.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class _ValidityMarker(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class CountValidity:
-    """Records whether an environment's stored key counts are up to date with ConfigDB.
+    """Tracks whether the stored numbers of pending, synced and deployed keys still match ConfigDB.
 
     Methods may raise ``StateError`` and ``ConfigDBError``.
     """
@@ -44,7 +45,10 @@ class CountValidity:
     client: ConfigDBClient
 
     def is_current(self, now: datetime) -> bool:
-        """Return whether the stored counts are still valid. Always false if the server does not support revisions."""
+        """Return whether the stored numbers of pending, synced and deployed keys are still correct.
+
+        The result is always false if the server does not support revisions.
+        """
         marker, revision = self._load(), self.client.get_revision(self.store.environment_id)
         if revision != marker.revision:
             return False
@@ -52,23 +56,26 @@ class CountValidity:
         return all(rule.is_expired(now) == rule.is_expired(marker.counted_at) for rule in rules)
 
     def advance(self, run_id: str) -> None:
-        """Mark the counts as valid after a run's writes, unless someone else has also written to ConfigDB."""
+        """Mark the stored key states as up to date after the operation ``run_id`` has written to ConfigDB.
+
+        This method does nothing if anyone else has also written to ConfigDB.
+        """
         marker = self._load()
         revision = self.client.get_revision(self.store.environment_id, run_id, since=marker.revision.last_write)
         if revision and revision.own_writes and revision.writes == marker.revision.writes + revision.own_writes:
             self.save(revision, marker.counted_at)
 
     def discard_if_behind(self) -> None:
-        """Delete the validity marker if it does not match the current ConfigDB revision.
+        """Mark the stored key states as outdated if ConfigDB has changed since they were computed.
 
-        In the Python API, several operations share a run ID. Without this step, ``advance`` could treat the writes of
-        an earlier operation as already counted.
+        Call this method before an operation writes to ConfigDB. In the Python API, several operations share a run ID,
+        so ``advance`` could otherwise mistake an earlier operation's writes for those of the current operation.
         """
         if self.client.get_revision(self.store.environment_id) not in {None, self._load().revision}:
             self.store.save_validity_marker(None)
 
     def save(self, revision: Revision, counted_at: datetime) -> None:
-        """Mark the counts as valid for ``revision``.
+        """Record that the stored key states (pending, synced or deployed) are correct for a ConfigDB revision.
 
         ``counted_at`` is the time that was used to evaluate rule expiry.
         """

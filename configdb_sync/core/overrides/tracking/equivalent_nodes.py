@@ -1,11 +1,11 @@
 """Identify equivalent nodes, which have the same override states and the same plan (U29, U34).
 
-Reading a node from ConfigDB is slow, and most nodes differ only in keys that are not overridden. Whenever a node is
-rendered for the tracker, digests of all inputs to its overrides are therefore stored too. Nodes with the same digests
-are equivalent.
+Reading a node from ConfigDB is slow, and most nodes differ only in keys that are not overridden. The deployment tracker
+therefore stores *input digests* for each node, which are hashes of all data that the node's overrides depend on. Nodes
+with the same digests are equivalent.
 
-While the digests are valid (see ``count_validity``), a listing or a dry run reads one node from each group and reuses
-its result for the whole group. The results themselves are not cached, so they always come from the same code.
+While the digests are up to date (see ``count_validity``), a listing or a dry run reads one node from each group and
+reuses its result for the whole group. That result is computed in the usual way each time, and is never cached.
 
 This module performs no I/O.
 """
@@ -45,7 +45,11 @@ def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> froz
 
 
 def has_input_digests(node: TrackedNode, rule_keys: Iterable[KeyPath]) -> bool:
-    """Return whether input digests are stored for ``rule_keys`` and for all keys that are tracked on a node."""
+    """Return whether enough digests are stored to decide if a node is equivalent to other nodes.
+
+    A digest from ``digest_inputs`` is required for each key in ``rule_keys`` and for each key that is tracked on the
+    node.
+    """
     keys = _expand_option_keys(
         [*rule_keys, *(entry.key for entry in node.keys), *node.check.pending, *node.check.untracked]
     )

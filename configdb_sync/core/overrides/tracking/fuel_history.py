@@ -134,7 +134,10 @@ def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | Non
 def find_wiped_nodes(
     nailgun: NailgunClient, transactions: Sequence[Transaction], nodes: Mapping[str, TrackedNode]
 ) -> set[str]:
-    """Return the nodes whose Hiera files were rewritten by a finished transaction after their last sync."""
+    """Return the nodes whose Hiera files Fuel has rewritten since the last sync.
+
+    Only finished transactions are considered.
+    """
     first_ids = {node_id: first_id for node_id, node in nodes.items() if (first_id := node.first_unwatched_id)}
     wiped_ids: set[str] = set()
     for transaction in transactions:

@@ -49,8 +49,8 @@ class NodeObservation(NamedTuple):
 
     Attributes:
         is_new: The node has just been installed, so no task has read its files yet.
-        was_wiped: An earlier deployment may have rewritten the files without a sync following it. The tracker sets this
-            field.
+        was_wiped: An earlier Fuel deployment may have rewritten the files, and no sync restored the overrides
+            afterward. The deployment tracker sets this field.
         inputs: The result of ``equivalent_nodes.digest_inputs`` after the sync. Empty if the result is uncertain.
         restored_keys: The keys that the sync had to write again, although their overrides had not changed since the
             previous sync.
@@ -81,7 +81,10 @@ class KeyTracker(Protocol):
 
 
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:
-    """Combine a node's key digests into one hash. A sync may skip the node only if the tracker's hash matches."""
+    """Combine the digests of a node's overridden keys into one hash.
+
+    A sync may skip a node only if the digests in the deployment tracker produce the hash that the sync expects.
+    """
     return hash_value([[*key, digest] for key, digest in sorted(digests.items())])
 
 

@@ -1,7 +1,7 @@
 """Determine whether a key is pending, which means that it still has to be synced (U29, U34).
 
-The decision is made only in ``find_pending_sources``. That function compares the effective data with digests of the
-last known file contents. A sync or the watcher computes these digests with ``digest_files``.
+``find_pending_sources`` is the only function that determines this. It compares the effective data with digests of the
+last known file contents. A sync or the ``watch`` command computes these digests with ``digest_files``.
 
 This module performs no I/O and does not read the clock.
 """
@@ -82,7 +82,7 @@ def _digest_key(documents: Documents, key: KeyPath, source: str) -> KeyDigest:
 
 
 def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
-    """Return whether a key's effective values are pending, synced or deployed, even if something shadows them."""
+    """Return the state of a key on a node: pending, synced or deployed. Shadowing is not taken into account."""
     if find_pending_sources(rendering, key):
         return _PENDING
     entry = next((entry for entry in deployments if entry.key == key), None)
@@ -94,7 +94,8 @@ def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[
 def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployment] = ()) -> dict[KeyPath, NodeState]:
     """Return the state of each overridden key, including removed overrides that may still be in use.
 
-    A removed override is pending while the files still contain its value. It is then synced until the node is deployed.
+    A removed override is in the pending state while the files still contain its value. After that, it is in the synced
+    state until the node is deployed.
     """
     undeployed = {entry.key: _SYNCED_STATES[entry.state] for entry in deployments if entry.state.is_outstanding}
     states = {}

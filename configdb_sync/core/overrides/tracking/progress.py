@@ -57,7 +57,7 @@ class DeploymentSummary:
 
     Attributes:
         keys: The tracked keys by node ID, excluding keys that were pending at the last sync or watch cycle.
-        progress: The key counts, including pending keys.
+        progress: The numbers of pending, synced and deployed keys.
         unknown_reason: The reason why the states could not be refreshed, if any.
     """
 
@@ -70,7 +70,7 @@ class DeploymentSummary:
         return ((node_id, entry) for node_id, entries in self.keys.items() for entry in entries)
 
     def group_waiting(self) -> dict[KeyPath, dict[str, KeyDeployment]]:
-        """Return the keys that are known to wait for a deployment, each with its entries by node ID."""
+        """Map each key that is known to need a deployment to its ``KeyDeployment`` entries, by node ID."""
         groups: dict[KeyPath, dict[str, KeyDeployment]] = defaultdict(dict)
         for node_id, entry in self.iter_keys():
             if entry.state is DeploymentState.WAITING:

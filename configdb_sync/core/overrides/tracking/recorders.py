@@ -1,7 +1,7 @@
 """Report the results of syncs and override changes to the deployment tracker (U34).
 
-A tracking error never makes the sync or the change fail. Instead, the stored key counts are not marked as valid, and
-they are recomputed when they are next needed. See ``count_validity``.
+A tracking error never makes the sync or the change fail. Instead, the stored numbers of pending, synced and deployed
+keys are treated as outdated, and are recomputed when they are next needed. See ``count_validity``.
 """
 
 from __future__ import annotations
@@ -47,7 +47,8 @@ def log_tracking_errors() -> Iterator[None]:
 class ChangedNode(NamedTuple):
     """The state of a node's keys after an override change.
 
-    ``is_tracked`` is true if the tracked state is still correct for all keys except the ``pending`` keys.
+    ``is_tracked`` is true if the deployment tracker's data still matches the node's overrides. The ``pending`` keys are
+    ignored in this comparison.
     """
 
     pending: frozenset[KeyPath]
@@ -69,16 +70,16 @@ class ChangedNode(NamedTuple):
 
 @dataclass
 class ChangeTracker:
-    """Updates the stored key counts as soon as overrides change.
+    """Updates the stored numbers of pending, synced and deployed keys as soon as overrides change.
 
-    An instance covers one hold of the environment lock.
+    Create a new instance each time the environment lock is acquired.
     """
 
     tracker: DeploymentTracker
     is_complete: bool | None = None
 
     def record(self, nodes: Mapping[str, ChangedNode], keys: Collection[str] | None, is_complete: bool) -> None:
-        """Store the pending keys and input digests of the nodes that were rendered.
+        """Store each rendered node's pending keys, and the digests that are used to find equivalent nodes.
 
         ``keys`` contains the top-level keys that were rendered, or is None for all keys. ``is_complete`` is true if
         every affected node was rendered successfully.
@@ -91,8 +92,9 @@ class ChangeTracker:
 
     @contextmanager
     def keep_counts_valid(self, client: ConfigDBClient, run_id: str) -> Iterator[None]:
-        """Mark the key counts as valid at the end of the ``with`` block, if the block's changes were fully recorded.
+        """Return a context manager that marks the stored key states as up to date on exit.
 
+        The states are marked only if ``record`` has stored every override change that was made in the ``with`` block.
         Raises ``ConfigDBSyncError``.
         """
         validity = CountValidity(self.tracker.store, client)
@@ -105,12 +107,12 @@ class ChangeTracker:
 
 @dataclass
 class SyncTracker:
-    """The ``KeyTracker`` implementation for one sync.
+    """Reports the results of one sync to the deployment tracker. Implements ``KeyTracker``.
 
     Errors are only logged, because the next sync will find the same differences again.
 
-    The ``nailgun`` client should already be authenticated and should retry failed requests. If Nailgun does not
-    respond, the running deployment cannot mark any key as deployed.
+    The ``nailgun`` client should already be authenticated and should retry failed requests. If Nailgun does not respond
+    during the sync, the synced keys will not be marked as deployed when the running deployment finishes.
     """
 
     tracker: DeploymentTracker

@@ -40,7 +40,7 @@ def count_keys(
     now: datetime,
     open_reader: Callable[[], StateReader],
 ) -> KeyProgress:
-    """Return the key counts of an environment. Raises ``ConfigDBSyncError``.
+    """Return the numbers of pending, synced and deployed keys in an environment. Raises ``ConfigDBSyncError``.
 
     ``summary`` must come from a tracker refresh that has just finished. If the stored counts are outdated, they are
     recomputed and saved for the next caller.

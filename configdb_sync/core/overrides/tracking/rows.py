@@ -1,4 +1,6 @@
-"""Convert tracked nodes to and from database rows, which also contain the key counts (U34).
+"""Convert each node's deployment tracking data to and from a database row (U34).
+
+A row also contains the number of keys in each state.
 
 This module performs no I/O.
 """

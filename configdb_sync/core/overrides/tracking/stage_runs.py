@@ -1,8 +1,8 @@
 """Determine whether the plugin's stages actually ran during a Fuel deployment (F10).
 
-Nailgun's history is not reliable for this. Astute uses the result of whichever Puppet run on the master finishes next,
-so it can mark a stage as successful even though the stage never started or was killed. Each stage therefore stores the
-deployment ID with its sync run.
+Nailgun's history is not reliable for this purpose. Astute, Fuel's task executor, treats the next Puppet run that
+finishes on the master as the result of the stage, even if that run is unrelated. It can therefore report success for a
+stage that never started or was killed. To prove that it ran, each stage stores the deployment ID in the sync history.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ Deployments of manually selected tasks have no stages. Searching further back wo
 
 @dataclass(frozen=True)
 class StageRuns:
-    """The stages that have run in an environment, oldest first, each with its ``RunInfo.deployment``."""
+    """The stages that have run in an environment, as ``(stage, Fuel deployment ID)`` pairs, oldest first."""
 
     runs: Sequence[tuple[Stage, int | None]]
 
@@ -44,11 +44,12 @@ class StageRuns:
     def list_absent(self, deployment_id: int) -> list[Stage]:
         """Return the stages that are known not to have run in a deployment.
 
-        Old runs are deleted, and stages may run on another master. The result is therefore empty unless a stage from an
-        earlier deployment is stored.
+        A missing record does not always prove that a stage did not run, because old records are deleted and stages may
+        run on another master. The result is therefore empty unless this master still has a record from an earlier
+        deployment.
 
-        A stage that could not query Nailgun has no deployment ID. It is attributed to every deployment between the
-        stages that were recorded before and after it.
+        A stage that could not query Nailgun is recorded without a deployment ID. It is assumed to have run in this
+        deployment if the order of the records makes that possible.
         """
         earlier = [index for index, (_, run_id) in enumerate(self.runs) if run_id and run_id < deployment_id]
         if not earlier:
@@ -60,7 +61,9 @@ class StageRuns:
     def find_missed(
         self, nailgun: NailgunClient, transactions: Sequence[Transaction]
     ) -> tuple[int, list[Stage]] | None:
-        """Check the latest deployment that included stages for stages that Fuel wrongly marked as successful.
+        """Find the stages that Fuel marked as successful although they did not finish.
+
+        Only the latest deployment that included the plugin's stages is checked.
 
         Returns:
             The deployment ID and the stages that did not finish, or None if there are no such stages.

@@ -63,10 +63,11 @@ class DeploymentState(StrEnum):
 
 
 class OriginalLines(StrEnum):
-    """The location of the lines that a configuration file contained before an option was first overridden (U38).
+    """Whether a service option's original lines are preserved, or were restored by a rollback (U38).
 
-    The location is tracked from the key's first sync. Tracking stops when a rollout has successfully written the option
-    directly, or when Fuel runs a task on the node.
+    The original lines are the option's lines in the configuration file before it was first overridden. Tracking starts
+    at the key's first sync. It stops when a rollout has successfully written the option to the file, or when Fuel runs
+    a task on the node.
     """
 
     PRESERVED = "preserved"
@@ -82,22 +83,22 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         digest: Identifies the override that was in the files after the last sync. It is a value from
             ``Rendering.digests``, ``NO_OVERRIDE`` or ``NOT_WRITTEN``.
         is_removed: The key's override was removed or has expired.
-        since: The ID of the first Nailgun transaction after the sync that has not been examined yet. None until Nailgun
-            has been queried.
+        since: The ID of the next Nailgun transaction to examine for a deployment of the synced value. None until
+            Nailgun has been queried.
         options: The service options under the key.
         dropped_options: Service options that the key no longer sets, but that may still be in a configuration file.
-        is_initial: The key sets service options, and was synced during the node's first deployment, which has not
-            finished (U38).
-        original_lines: The location of the options' original lines, or None if Fuel or a rollout may have replaced the
-            lines.
-        kept_options: The options whose original lines a rollout has replaced and saved in a copy on the node. The set
-            is cleared when Fuel runs a task on the node, because the task might have written different values (U40).
+        is_initial: The key sets service options, and was synced during the node's first deployment. That deployment has
+            not finished yet (U38).
+        original_lines: The state of the lines that the options had in their configuration files before they were
+            overridden. None if Fuel or a rollout may have replaced those lines.
+        kept_options: The options that can be reverted from a copy of their original lines, which a rollout saved on the
+            node. The set is cleared when Fuel runs a task on the node, because the copy may then be outdated (U40).
         former_digest: The digest that was last deployed. Only used while the key is not deployed.
         read_digests: The digests that Fuel tasks may have read since the key was last deployed. Only used while the key
             is not deployed.
         fuel_digest: The digest of the value from Fuel. Only set if the override has always equaled that value (U40).
-        awaits_agent_tasks: A rollout has written the key's options, and the Fuel tasks that restart Neutron's agents in
-            response have not run yet (U37).
+        awaits_agent_tasks: A rollout has written Neutron options for this key. Certain Fuel tasks will therefore
+            restart the Neutron agents the next time that they run (U37).
     """
 
     key: KeyPath
@@ -237,9 +238,9 @@ class KeyState(NamedTuple):
 
 
 class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The key states that the last sync, watch cycle or override change found on a node.
+    """The states of a node's keys, as determined by the most recent sync, ``watch`` cycle or override change.
 
-    The key counts in the metrics and in the ``post`` stage are based on this data.
+    The metrics and the ``post`` stage use this data to report the number of keys in each state.
 
     Attributes:
         pending: The keys that were pending.
@@ -275,8 +276,10 @@ def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
 class InputDigest(NamedTuple):
     """A digest of the data that a key's overrides depend on. See ``equivalent_nodes``.
 
-    An entry with an empty key covers the data that all keys depend on. ``may_equal_fuel`` is true if the override's
-    state also depends on whether the base value comes from a manual edit (U36).
+    If ``key`` is empty, the digest covers the node data that is common to all keys.
+
+    ``may_equal_fuel`` is true if the digest alone does not determine the override's state. The state then also depends
+    on whether the base value comes from Fuel or from a manual edit (U36).
     """
 
     key: KeyPath
@@ -285,7 +288,7 @@ class InputDigest(NamedTuple):
 
 
 class UnverifiedKey(msgspec.Struct, frozen=True):
-    """A changed key that a stage wrote to an already deployed node, and that no rollout has verified (U42).
+    """A changed key that reached an existing node during a Fuel deployment, without a rollout's checks (U42).
 
     Attributes:
         digest: See ``KeyDeployment.digest``.
@@ -303,8 +306,8 @@ class UnverifiedChange(msgspec.Struct, frozen=True):
     """The data that is needed to detect whether changes made outside a rollout have harmed a node (U42).
 
     Attributes:
-        daemons: The daemons that may read the keys, as recorded before the Fuel tasks ran. Each daemon's health item
-            name maps to an identifying mark, such as a process ID.
+        daemons: The daemons that may read the changed keys. Each name maps to an identifier, such as a process ID, that
+            was recorded before the Fuel tasks ran.
         is_checked: The daemons have been checked since Fuel's last deployment.
     """
 
@@ -320,8 +323,8 @@ class TrackedNode(msgspec.Struct, frozen=True):
         is_restored: The data was restored from a backup, so it does not reflect later syncs.
         unwatched_id: The ID of the first transaction that may have changed the node's files since a sync last read
             them.
-        inputs: The digests that identify equivalent nodes. Like ``check``, they are only reliable while the key counts
-            are valid (see ``count_validity``).
+        inputs: The digests that identify equivalent nodes. This field and ``check`` become outdated if a rule expires
+            or someone else writes to ConfigDB (see ``count_validity``).
         is_new: Fuel's latest deployment is the node's first deployment.
         unverified: The unverified changes that Fuel has deployed to the node since its last ``deploy`` batch, if any.
     """
@@ -336,9 +339,10 @@ class TrackedNode(msgspec.Struct, frozen=True):
 
     @property
     def first_unwatched_id(self) -> int | None:
-        """``unwatched_id``, or an estimate if it is missing.
+        """The ID of the first Fuel transaction that may have changed the node's files since the last sync.
 
-        The ID is missing if the last sync ran without Nailgun or was performed by an earlier release.
+        This is normally ``unwatched_id``. If the last sync ran without Nailgun or under an earlier release, that field
+        is not set, and the ID is estimated.
         """
         return self.unwatched_id or min((entry.since for entry in self.keys if entry.since), default=None)
 
@@ -349,7 +353,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
 
     @property
     def synced_keys(self) -> NodeKeys:
-        """The ``listed_keys`` whose tracked value is up to date, which excludes pending and untracked keys."""
+        """The ``listed_keys``, excluding keys that are pending or whose sync this master did not record."""
         outdated_keys = self.check.pending | self.check.untracked
         keys = () if self.check.is_missing else self.listed_keys
         return tuple(entry for entry in keys if entry.key not in outdated_keys)

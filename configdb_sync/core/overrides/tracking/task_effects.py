@@ -1,4 +1,4 @@
-"""The Fuel tasks that can affect keys or service options that are already deployed (U34, U37)."""
+"""The effects of individual Fuel tasks on already deployed keys and service options (U34, U37)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ REWRITING_TASKS = (
 
 
 def is_watched_by_agent_tasks(options: Iterable[ServiceOption]) -> bool:
-    """Return whether writing these options makes the next run of the ``AGENT_TASKS`` restart the agents."""
+    """Return whether changing these options causes Fuel to restart the Neutron agents.
+
+    The restart happens the next time that Fuel runs the ``AGENT_TASKS``.
+    """
     return any(option.resource_type == "neutron_config" for option in options)
 
 

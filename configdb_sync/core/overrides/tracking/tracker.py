@@ -78,7 +78,10 @@ class DeploymentTracker:
         return CountValidity(self.store, client).is_current(now)
 
     def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:
-        """Return the synced keys as of the last refresh, with the same key counts that the metrics report."""
+        """Return the synced keys and the number of keys in each state, as of the last ``refresh``.
+
+        The metrics report the same numbers.
+        """
         removed_ids, counts = RemovedNodeStore(self.database, self.environment_id).load(), self.store.count_keys()
         nodes = {node_id: node for node_id, node in self.load().items() if node_id not in removed_ids}
         return DeploymentSummary(
@@ -110,7 +113,7 @@ class DeploymentTracker:
     def record_inputs(
         self, inputs: Mapping[str, frozenset[InputDigest]], top_level_keys: Collection[str] | None = None
     ) -> None:
-        """Store the input digests of nodes that are already tracked. See ``equivalent_nodes``.
+        """Store the digests that identify equivalent nodes (see ``equivalent_nodes``). Untracked nodes are skipped.
 
         If ``top_level_keys`` is given, the stored digests for other keys are kept.
         """
@@ -123,7 +126,10 @@ class DeploymentTracker:
         self._update_if_changed(inputs, update)
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
-        """Store which keys are pending or untracked. ``states`` must include all such keys of the environment."""
+        """Store which keys are pending, and which keys were synced without this master recording the sync.
+
+        ``states`` must include all such keys in the environment, because it replaces the stored data.
+        """
         states_by_node = defaultdict(list)
         for entry in states:
             states_by_node[entry.node].append(entry)
@@ -198,16 +204,16 @@ class DeploymentTracker:
         self._update(changes, lambda node_id, keys: transitions.mark_deployed(keys, changes[node_id]))
 
     def record_written(self, changes: BatchKeys) -> None:
-        """Record that a batch's directly written options will not be rolled back.
+        """Record that a batch has written service options to the configuration files and will not roll them back.
 
-        The options' original lines now exist only in the saved copies on the nodes.
+        The lines that the batch replaced now exist only in the saved copies on the nodes.
         """
         self._update(changes, lambda node_id, keys: transitions.mark_options_written(keys, changes[node_id]))
 
     def record_lines(self, changes: BatchKeys, location: OriginalLines) -> None:
-        """Record the new location of the original option lines for a batch's keys. See ``OriginalLines``.
+        """Record whether the original configuration lines of a batch's options are preserved or restored.
 
-        Keys whose original lines are not being tracked are left unchanged.
+        Keys whose original lines are not being tracked are left unchanged. See ``OriginalLines``.
         """
         self._update(changes, lambda node_id, keys: transitions.move_original_lines(keys, changes[node_id], location))
 

@@ -98,10 +98,11 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
 
 
 def mark_found_keys_as_read(old_keys: NodeKeys, new_keys: NodeKeys, observation: NodeObservation) -> NodeKeys:
-    """Return ``new_keys``, marking untracked overrides that were already in the files as read by Fuel tasks.
+    """Return ``new_keys``, updated for overrides that a sync unexpectedly found in the node's files.
 
-    A sync finds such overrides after the state database has been lost. The node is probably using them, so a rollout
-    must not block them.
+    After the state database has been lost, the files may contain overrides that are not tracked. The node is probably
+    using these overrides. They are therefore marked as already read by Fuel tasks, so that a rollout does not block
+    them.
     """
     unchanged = (observed for observed in observation.keys if not observed.changed_sources)
     found_keys = {observed.key for observed in unchanged if observed.fuel_digest is None and not observed.is_removed}
@@ -138,9 +139,10 @@ def _follow_fuel_values(
 
 
 def apply_readiness(keys: NodeKeys, *, is_ready: bool) -> NodeKeys:
-    """Return a node's keys, marking overrides that equal Fuel's value as deployed if the node is ready.
+    """Return a node's keys, updated according to whether Fuel reports the node as ready.
 
-    A node is only known to use Fuel's values if its last deployment succeeded.
+    A ready node's last deployment succeeded, so the node is known to use Fuel's values. On such a node, an override
+    that equals Fuel's value is marked as deployed.
     """
     changes = {"state": DeploymentState.DEPLOYED} if is_ready else {"fuel_digest": None}
     return tuple(replace(entry, **changes) if awaits_readiness(entry) else entry for entry in keys)
@@ -199,7 +201,10 @@ def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, obse
 
 
 def mark_options_written(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
-    """Return a node's keys after a batch has written the options in ``changes`` directly, without a rollback."""
+    """Return a node's keys, updated after a batch has written service options to the configuration files.
+
+    Call this function only if the options in ``changes`` will not be rolled back.
+    """
     untouched, changes_by_path = list_untouched_options(keys), {change.path: change for change in changes}
     new_keys = []
     for entry in keys:
@@ -248,7 +253,10 @@ def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
 
 
 def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
-    """Return ``entry`` marked as not deployed. Only the transaction ``since`` or a later transaction can deploy it."""
+    """Return a copy of ``entry`` that is marked as not deployed.
+
+    Only a Fuel transaction with an ID of at least ``since`` can mark it as deployed again.
+    """
     state = DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING
     if since is None or since > (entry.since or 0):  # The transactions in between will never be examined.
         entry = _forget_original_lines(entry)
@@ -315,14 +323,18 @@ def apply_batch(
 def apply_options(keys: NodeKeys, changes: Collection[KeyChange], unread: Collection[str]) -> NodeKeys:
     """Return a node's keys with the service options in ``changes`` marked as deployed.
 
-    A change is not marked if it affects a resource type in ``unread``, whose values a service has not read yet.
+    ``unread`` lists the resource types, such as ``nova_config``, whose new values a service has not read yet. A change
+    that affects one of these types is not marked as deployed.
     """
     read_changes = [change for change in changes if change.option_types.isdisjoint(unread)]
     return mark_deployed(_note_agent_options(keys, changes), read_changes)
 
 
 def mark_deployed(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
-    """Return a node's keys with ``changes`` deployed, unless their overrides have changed again."""
+    """Return a node's keys with the keys in ``changes`` marked as deployed.
+
+    A key is skipped if its override has changed again in the meantime.
+    """
     deployed = {(change.path, change.digest) for change in changes}
     return _drop_finished_removals(
         replace(entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
@@ -338,9 +350,10 @@ def _note_agent_options(keys: NodeKeys, written: Collection[KeyChange]) -> NodeK
 
 
 def discard_after_restore(keys: NodeKeys, deployment_ids: Sequence[int], next_id: int) -> NodeKeys:
-    """Return keys that were restored from a backup, marked as not deployed if Fuel has run tasks since the backup.
+    """Return a node's keys, corrected after the state database was restored from a backup.
 
-    It is unknown which overrides were in the files when those tasks ran.
+    If Fuel has run tasks since the backup, the keys are marked as not deployed, because it is unknown which overrides
+    those tasks read.
     """
     last_id = max(deployment_ids, default=0)
     return tuple(reset_key(entry, next_id) if (entry.since or next_id) <= last_id else entry for entry in keys)

@@ -30,8 +30,8 @@ class SourceDocument:
         has_node_records: Whether sync records exist for the node's files. An upload from Nailgun does not create any.
         is_deploying: Whether Nailgun is deploying the node. Also true if Nailgun is not configured.
         unrecorded_keys: The keys that are listed in the file's marker comment but missing from the sync records.
-        ambiguous_leaves: The keys that are marked as overridden, but match neither a reliable sync record nor an
-            existing override.
+        ambiguous_leaves: The keys that the marker comment lists as overridden, but whose values match neither a
+            reliable sync record nor an existing override.
     """
 
     data_source: str
@@ -64,15 +64,15 @@ class SourceDocument:
     def is_rewritten(self) -> bool:
         """Whether another program has rewritten the whole file since the last sync.
 
-        This is assumed if the file has changed and does not contain a marker comment.
+        This is assumed if the file has changed and lacks the marker comment, in which a sync lists the overridden keys.
         """
         return not self.matches_record and (self.document is None or self.document.marker is None)
 
     def lacks_override(self, leaf: OverriddenLeaf) -> bool:
-        """Return whether an override is in the sync record but, according to the marker comment, not in the file.
+        """Return whether an override is listed in the sync record but missing from the file.
 
-        This can happen after a failed or interrupted write, when the sync record lists the overrides of both the old
-        and the new version of the file.
+        The check uses the file's marker comment, which lists the overridden keys. An override can be missing after a
+        failed or interrupted write, because the sync record then covers both the old and the new version of the file.
         """
         is_unconfirmed = self.record is not None and len(self.record.file_digests) > 1
         is_unmarked = bool(self.marker.keys) and not any(is_overlapping(leaf.path, key) for key in self.marker.keys)
@@ -104,12 +104,14 @@ class NodeValues:
     """The base values of one file on a node: its contents without the overrides that earlier syncs wrote.
 
     Attributes:
-        unknown_leaves: The overridden keys for which Fuel may since have set the same value, mapped to that value.
+        unknown_leaves: The overridden keys whose value may have come from either the override or Fuel. Each key is
+            mapped to its value.
         edited_leaves: The overridden keys that were edited manually. These edits are not included in ``values``.
-        taken_over_leaves: The overridden keys for which Fuel is known to have set the same value, mapped to that value.
+        taken_over_leaves: The overridden keys that Fuel has since set to the same value as the override. Each key is
+            mapped to its value.
         is_changed_on_node: Whether the values differ from ConfigDB because the file changed outside a deployment.
-        kept_values: Set if changes made on the node remain in the file but are not uploaded. It then contains the
-            values with those changes, and ``values`` contains the values from ConfigDB.
+        kept_values: The values including local changes that stay in the file without being uploaded. It is set only if
+            there are such changes. In that case, ``values`` contains the values from ConfigDB.
         values_before_edits, awaits_regeneration: See ``Record``.
         origins: Who wrote each overridden key. This is used only for the debug log.
     """
@@ -155,8 +157,8 @@ def derive_node_values(
 
     Args:
         source: The document. A missing file is treated as empty (U23).
-        accept: Which side wins for a value of unknown origin (U36).
-        ambiguity_winner: Which side wins for the keys in ``source.ambiguous_leaves``. See ``lost_records``.
+        accept: Whether to trust the node or ConfigDB if it is unknown who wrote a value (U36).
+        ambiguity_winner: The same choice for the keys in ``source.ambiguous_leaves``. See ``lost_records``.
     """
     file, record, evidence = source.document, source.record, source.evidence
     if file is None:

@@ -25,7 +25,7 @@ They contain no secrets and grow with the number of nodes, so comparing them on 
 
 
 def collect_evidence(base_documents: Sequence[NodeValues], remote: RemoteNode, masker: Masker) -> Evidence:
-    """Return the evidence that applies to all of a node's generated files.
+    """Collect the facts that help to determine who wrote the values in a node's generated files.
 
     The result loads some data lazily, so its ``load_*`` functions may raise ``ConfigDBError``.
     """

@@ -4,9 +4,10 @@ A sync record lists the overrides in a file and the base values that they replac
 marker comment identifies the overridden keys, and ConfigDB supplies their base values. Each key is then classified as
 follows:
 
-- A marked key whose value matches its override was written by a sync. The override's value at the last sync also counts
-  as a match.
-- Any other marked key is ambiguous. It is left unchanged until the user accepts one side or overrides the key.
+- If the marker lists the key and the value matches the override, a sync wrote the value. Both the current override and
+  the override at the time of the last sync are checked.
+- If the marker lists the key but the value does not match, the key is ambiguous. It is left unchanged until the user
+  overrides it, or chooses between the node's value and ConfigDB's value.
 - In a file without a marker, a value that matches an override is of unknown origin (see the ``origin`` module).
 - Any other value is a base value.
 """
@@ -51,8 +52,9 @@ def attach_record(
 ) -> SourceDocument:
     """Return a copy of the document with the applicable sync record attached.
 
-    Normally this is the node's local record. That record may be outdated if it was restored from a backup or if a newer
-    record exists. In that case, a record is used only if it matches the file exactly, and is otherwise reconstructed.
+    Normally, the record from ``records.local`` is used. That record may be outdated if it was restored from a backup or
+    if a newer record exists. In that case, a stored record is used only if it matches the file exactly. If no record
+    matches, the record is reconstructed.
 
     ``is_stage`` is true if the sync is part of a Fuel deployment. Raises ``ConfigDBError`` if a request fails.
     """
@@ -277,8 +279,10 @@ def has_lost_base_values(source: SourceDocument, remote: RemoteNode) -> bool:
 def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, masker: Masker) -> NodeValues:
     """Return the base values of a file whose overrides are unknown to both the sync records and ConfigDB.
 
-    This is possible in two cases: the user accepts the file as it is, or the user restores the file and Fuel can supply
-    all the base values. Otherwise ``AmbiguousError`` is raised.
+    With ``--accept-node``, the file's current values become the base values. With ``node restore`` or
+    ``--accept-configdb``, the overrides are replaced with Fuel's values.
+
+    Raises ``AmbiguousError`` if the user has not made such a choice, or if a required value from Fuel is unavailable.
     """
     file_values, marker = source.file_values, source.marker
     if options.accept is Accept.NODE:
@@ -314,7 +318,8 @@ def check_node_is_stored(remote: RemoteNode, node_id: str, environment_id: int) 
     """Raise ``AmbiguousError`` if ConfigDB has no data for a node. Call this if the node's files contain overrides.
 
     Missing data does not prove that the overrides were removed: the database may have been emptied, or its address
-    mistyped. Purging a tenant also removes all values, but passes this check because the node's ledger remains.
+    mistyped. A node still passes this check after a tenant is purged. The purge removes the node's values from
+    ConfigDB, but keeps its override metadata (the ledger).
     """
     if not remote.has_values and remote.ledger == Ledger():
         raise AmbiguousError(

@@ -131,7 +131,7 @@ class _Baseline:
 
 
 def is_changed_externally(stored_digest: str, node_digest: str, record: Record) -> bool:
-    """Return whether the stored values match neither the last upload nor the node's current values."""
+    """Return whether the values in ConfigDB match neither the last upload nor the node's current values."""
     return bool(record.values_digest) and stored_digest not in {record.values_digest, node_digest, EMPTY_DIGEST}
 
 
@@ -298,9 +298,11 @@ def _discard_edits_of_equal_overrides(
 def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
     """Return whether a file's contents should be attributed to the running deployment.
 
-    Normally this is true if a stage finds the file rewritten, without a marker comment, while Nailgun is deploying the
-    node. The exceptions follow from the order of a deployment: Fuel uploads the base files before the ``pre`` stage,
-    generates ``globals.yaml`` before ``main``, and runs all other tasks before ``post``.
+    Normally this is true if a stage finds that the whole file was rewritten while Nailgun is deploying the node.
+
+    The result also depends on which files the deployment can have written so far. Fuel uploads the base files, such as
+    ``astute.yaml``, before the ``pre`` stage. It generates ``globals.yaml`` before ``main``, and runs all other tasks
+    before ``post``.
     """
     if stage is Stage.MAIN and source.matches_record and is_globals_due(source):
         # An earlier deployment wrote the file but failed before this stage. A sync then mistook the change for an edit.

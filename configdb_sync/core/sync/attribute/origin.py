@@ -108,7 +108,10 @@ class Evidence:
         return next((value for value in values if value is not ABSENT), ABSENT)
 
     def is_fuel_value(self, path: KeyPath, value: JsonOrAbsent) -> bool:
-        """Return whether Fuel is known to have this value. Only Nailgun can confirm that a key is absent."""
+        """Return whether Fuel is known to have ``value`` at ``path``.
+
+        If ``value`` is ``ABSENT``, the result can be true only if Fuel's data comes from Nailgun.
+        """
         is_known = value is not ABSENT or (self.is_base_file and bool(self.load_fuel_values()))
         return is_known and is_json_equal(self.get_fuel_value(path), value)
 
@@ -145,7 +148,7 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
         C1   FUEL      The key mirrors a base file, in which Fuel has now set this value.
         C2   UNKNOWN   The key mirrors a base file, in which its origin is unknown.
         C3   COPY      The key mirrors a base file, and the override hides a retired secret.
-        C4   FUEL      As in C5, and the value equals the base value with the new secret substituted.
+        C4   FUEL      C5 applies, but the value is just the base value with the old secret replaced by the new.
         C5   UNKNOWN   The override hides a retired secret, and the file was not regenerated.
         C6   OVERRIDE  The value contains an overridden password, and the base value has Fuel's current password.
         C7   COPY      The value contains an overridden password, and is at that password's key in globals.yaml.

@@ -61,7 +61,10 @@ def iter_written_leaves(key: str, overridden_key: OverriddenKey) -> Iterator[Ove
 
 
 def iter_written_changes(overridden: Mapping[str, OverriddenKey]) -> Iterator[tuple[LeafPath, JsonOrAbsent]]:
-    """Yield ``(path, value)`` for each change that syncs made to a file. The paths match the file's marker comment."""
+    """Yield ``(path, value)`` for each change that syncs made to a file.
+
+    These are the same key paths that a sync lists in its marker comment in the file.
+    """
     for key, state in overridden.items():
         for block in state.written_values:
             for path in find_changed_paths(state.node_value, block, (key,)):

@@ -5,8 +5,9 @@ Suppose that a rule sets ``storage.size`` to ``big``, and a node is then added. 
 its base value. Rerunning the task after the rule is removed does not help, because the lookup now finds the plugin's
 file first.
 
-To handle this, the node's ledger records each new value in a plugin file that matches an override in another file,
-called the *input*. When the input changes, there are three cases:
+To handle this, a sync checks whether each new value in a plugin file matches an override in another file. If so, the
+value is recorded as a copy in the node's ledger (its override metadata in ConfigDB). The original value is called the
+*input*. When the input changes, there are three cases:
 
 - If the plugin copied the whole block, the copy is updated automatically.
 - If only a single value matches, the match may be a coincidence. The value is left in the file, and its origin is
@@ -61,10 +62,10 @@ def follow_copies(
         documents: The documents that this sync has read, by data source.
         stored_values: The values in ConfigDB, for the documents that have changed on the node.
         rendering: The result of applying the rules to ``documents``.
-        accept: Which side wins for a suspected copy that may be a coincidence.
+        accept: Whether to trust the node or ConfigDB if a value may match an override only by coincidence.
 
     Returns:
-        The copies to record in the node's ledger, and the documents whose base values were corrected.
+        A pair: the copies to record in ConfigDB for later syncs, and the documents with corrected base values.
     """
     base_values = {
         **rendering.data.values,

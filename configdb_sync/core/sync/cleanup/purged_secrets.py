@@ -1,8 +1,9 @@
 """Erase secrets from the sync records when a tenant and its data sources are purged (T5).
 
 The records cannot simply be deleted, because the next sync needs them to remove the tenant's overrides from the nodes.
-Instead, they are reduced to the overridden keys, without any secrets. If an override replaced a Fuel secret, the
-original secret is erased, so the override remains in the file until Fuel rewrites it.
+Instead, they are reduced to the overridden keys, without any secrets. If an override replaced one of Fuel's secrets,
+that original secret is erased too, and a sync can no longer restore it. The override's value then remains in the file
+until Fuel rewrites the file.
 """
 
 from __future__ import annotations

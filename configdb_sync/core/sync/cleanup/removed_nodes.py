@@ -106,7 +106,7 @@ class RemovedNode:
 
 @dataclass(frozen=True)
 class ForgetResult(NoTruthValue):
-    """The result of finding or forgetting removed nodes.
+    """The result of finding or deleting the leftover data of removed nodes.
 
     ``forgotten_ids`` lists the nodes whose data was deleted. It is None for a preview.
     """
@@ -203,7 +203,11 @@ class RemovedNodeCleaner:
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
     def select_forgotten_ids(self, result: ForgetResult, node_names: Sequence[str]) -> set[str]:
-        """Return the IDs of the nodes to treat as forgotten, given the result of ``forget``."""
+        """Return the IDs of the removed nodes whose data has been deleted, given the result of ``forget``.
+
+        If ``node_names`` is empty, the result also includes nodes that were forgotten earlier but still have sync
+        records. It never includes an existing node.
+        """
         forgotten_ids = set(result.forgotten_ids or ())
         if not node_names:
             # Include previously forgotten nodes, which may still have sync records but are not in the inventory.

@@ -70,7 +70,10 @@ def _list_active_override_keys(node_values: NodeValues, rendering: Rendering | N
 def add_change(
     node: OpenNode, decision: Decision, rendering: Rendering | None, get_masker: Callable[[], Masker]
 ) -> None:
-    """Add a document to the node's plan as changed or unchanged. Raises ``UnsafeError`` if the change is withheld."""
+    """Add a document to the node's plan as changed or unchanged.
+
+    Raises ``UnsafeError`` if the change removes too many keys and has not been approved.
+    """
     data_source = decision.source.data_source
     updates_overrides = rendering is not None and rendering.is_changed(data_source)
     uploads_values = node.remote.get_values_digest(data_source) != decision.node_values.digest

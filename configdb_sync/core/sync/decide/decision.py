@@ -57,7 +57,10 @@ class Decision:
 
     @property
     def ambiguous_keys(self) -> tuple[str, ...]:
-        """The top-level keys that will still contain a value that is marked as an override but has no sync record."""
+        """The top-level keys that will still contain an ambiguous value after the sync.
+
+        A value is ambiguous if the file's marker comment lists it as overridden, but no sync record confirms this.
+        """
         return tuple(dict.fromkeys(path[0] for path in _list_remaining_ambiguities(self.node_values, self.target)))
 
 
@@ -224,7 +227,11 @@ def _find_overridden_keys(
 
 
 def get_keys_overridden_after_write(decision: Decision) -> dict[str, OverriddenKey]:
-    """Return the overridden keys to record after a successful write. Values from before the write are dropped."""
+    """Return the overridden keys to save in the sync record after the file was written successfully.
+
+    Until then, the record contains both the old and the new file value of each key. The result keeps only the new
+    value, and omits keys that are back at their base value.
+    """
     overridden = {}
     for key, overridden_key in decision.overridden.items():
         final_value = overridden_key.written_values[-1]

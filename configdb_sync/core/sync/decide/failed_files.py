@@ -11,7 +11,11 @@ from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 
 
 def is_affected_by_overrides(node: OpenNode, error: ConfigDBSyncError, rendering: Rendering | None) -> bool:
-    """Return whether a file that failed during planning contains, should contain, or may hide an override."""
+    """Return whether any override depends on a file that failed during planning.
+
+    This is true if the file contains an override or should receive one. It is also true if the file may shadow an
+    override in another file.
+    """
     data_source, file = error.data_source or "", node.snapshot.files.get(error.file or "")
     content = b"" if file is None else file.content
     record = node.records.local.get(data_source)

@@ -33,7 +33,7 @@ from configdb_sync.core.sync.read.node import OpenNode
 def find_override_warnings(
     node: OpenNode, rendering: Rendering, rule_set: RuleSet, decisions: Mapping[str, Decision]
 ) -> Iterator[OverrideWarning]:
-    """Yield the warnings about one node's overrides, given the decision on each data source."""
+    """Yield the warnings about one node's overrides, given the planned changes to each data source."""
     file_values = {name: item.source.file_values for name, item in decisions.items() if item.source.document}
     # Skip unchanged files. If an expired value is waiting for the user's decision, a sync would not clear the warning.
     changed_sources = {change.data_source for change in node.plan.changes}

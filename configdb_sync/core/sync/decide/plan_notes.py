@@ -28,7 +28,7 @@ _MAX_KEYS_LENGTH = 200
 
 
 def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Callable[[], Masker]) -> None:
-    """Add a document's notes and warnings to the node's plan, and any problems that the operator must resolve."""
+    """Update the node's plan with a document's notes, warnings and any problems for the operator to resolve."""
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
     _report_node_changes(plan, node_values, get_masker)
     plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
@@ -93,7 +93,7 @@ def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Cal
 
 
 def list_parser_notes(path: str, document: HieraDocument) -> list[str]:
-    """Return the plan's notes for the parser's warnings about a file, such as duplicate keys."""
+    """Convert the parser's warnings about a file, such as duplicate keys, into notes for the sync plan."""
     return [f"{path}: {warning}" for warning in document.warnings]
 
 

@@ -1,4 +1,4 @@
-"""Apply the override rules to a node's base values, and track the values that overrides make stale (U32)."""
+"""Apply the override rules to a node's base values, and track values that are stale because of overrides (U32)."""
 
 from __future__ import annotations
 
@@ -120,7 +120,10 @@ def _collect_rendering_inputs(
 def follow_plugin_copies(
     node: OpenNode, rule_set: RuleSet, rendering: Rendering, documents: Mapping[str, NodeValues]
 ) -> tuple[Rendering, dict[str, NodeValues]]:
-    """Correct the overrides that plugins have copied. Return the new rendering, and the documents that changed."""
+    """Update the outdated copies of overrides that plugins have written to their own Hiera files.
+
+    Return the new rendering, and the documents that changed.
+    """
     stored_values = fetch_outdated_values(documents, node.remote)
     copies, corrected = follow_copies(documents, stored_values, rendering, node.options.accept)
     for node_values in corrected.values():
@@ -136,7 +139,7 @@ def follow_plugin_copies(
 def add_stale_values_to_ledger(
     data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Collection[Rule]
 ) -> Ledger:
-    """Return the node's ledger, updated with the values that are stale because of overrides.
+    """Return the node's ledger (its override metadata), updated to list the values made stale by overrides.
 
     A value can be stale in two ways. A raw override, or a rule that sets a list, may hide a newer value from Fuel.
     Alternatively, Fuel may have copied an overridden value to ``globals.yaml``.

@@ -34,9 +34,10 @@ def find_excessive_loss(before: Document, after: Document, max_share: float) -> 
 
 
 def check_safety(node: OpenNode, decision: Decision, change: DocumentChange) -> None:
-    """Raise ``UnsafeError`` if an unapproved change removes too many keys, and record the change in the plan.
+    """Raise ``UnsafeError`` if an unapproved change removes too many keys.
 
-    Both the upload and the file write are checked. Keys that were added to the file by an override are ignored.
+    Before the error is raised, the change is added to the plan as withheld. Both the upload and the file write are
+    checked. Keys that were added to the file by an override are ignored.
     """
     source, max_share = decision.source, node.options.unsafe_share
     if source.document is None or _can_withhold_upload_alone(node, source):

@@ -32,8 +32,9 @@ class RunRules:
     def get_current_rules(self, ledger: Ledger) -> RuleSet:
         """Return the rules to render for a node.
 
-        Another client, such as a CI pipeline, may have applied newer rules to the node. If the node's ledger shows a
-        newer revision, the rules are reloaded so that this sync does not revert that change.
+        Another client, such as a CI pipeline, may have applied newer rules to the node. ``ledger`` records which
+        revision of the rules was last applied. If that revision is newer than the loaded rules, the rules are reloaded
+        so that this sync does not revert the other client's change.
 
         Raises:
             DamagedRulesError: The stored rules have been lost.
@@ -61,10 +62,11 @@ class RunRules:
     def rerender_if_rules_changed(
         self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]
     ) -> None:
-        """Render a node's overrides again if the rules have changed since this sync stored ``revision``.
+        """Render a node's overrides again if the rules have changed since ``revision``, which this sync used.
 
-        The client that changed the rules may not have updated this node. For example, renewing an expired rule writes
-        nothing while the rule's block is still stored.
+        The client that changed the rules may not have updated this node. For example, a client that renews an expired
+        rule has nothing to update if ConfigDB still contains the override from that rule. This sync may then remove the
+        override, because it loaded the rule before the renewal.
 
         If the new overrides differ, the sync's later check of the effective data fails, which prevents an outdated file
         from being written.
@@ -85,7 +87,7 @@ class RunRules:
             self.rule_set, self.masker = rule_set, build_masker(self.masker, {}, rule_set)
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
-        """Return a digest of the rules that apply to a node, for its fingerprint."""
+        """Return a digest of the rules that apply to a node. Later syncs use it to detect changes to these rules."""
         rule_set = rule_set or self.rule_set
         rules = select_active_rules(rule_set.rules, node, self.now)
         # For list rules, the digest must include the rule's reason. Changing the reason clears the warning about a

@@ -1,7 +1,8 @@
 """Read an environment's levels and data sources from ConfigDB, and create any that are missing (U6, U31).
 
-The *bookkeeping* data source is reserved for configdb-sync's metadata. The *home tenant* owns the environment's new
-data sources, which are grouped in a ConfigDB component called the *home component*.
+The *bookkeeping* data source is reserved for configdb-sync's metadata. The *home tenant* is the tenant that becomes the
+owner of the environment's new data sources. These data sources are grouped in a ConfigDB component called the *home
+component*.
 """
 
 from __future__ import annotations
@@ -196,7 +197,10 @@ class RemoteEnvironment:
         self._owners.check(self._environment_id, data_source, self._tenant)
 
     def register_with_owners(self) -> None:
-        """Add the environment's home tenant and its data sources to the tenant registry, if the environment exists."""
+        """Add the environment's data sources and their default owner (the home tenant) to the tenant registry.
+
+        Does nothing if the environment does not exist.
+        """
         if self._environment is None:
             return
         component_name = self._format_home_component_name()
@@ -231,7 +235,10 @@ class RemoteEnvironment:
     def index_nodes(
         self, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
     ) -> None:
-        """Add or update nodes in the environment's index, unless it is up to date. See ``add_to_index``."""
+        """Add or update nodes in the node index that ConfigDB stores for the environment.
+
+        Nothing is written if the index is already up to date. See ``add_to_index`` for the arguments.
+        """
         update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
         if (
             self._bookkeeping_id is not None
@@ -277,14 +284,14 @@ class RemoteEnvironment:
         return None if definition is None else definition.id
 
     def reserve_levels(self, nodes: Iterable[Node]) -> None:
-        """Reserve the levels of stored nodes, so that no other node can take them with ``claim_level``."""
+        """Reserve the levels that ``nodes`` already use in ConfigDB, so that no other node can claim them."""
         self._level_owners |= {get_innermost_value(node.levels): node.id for node in nodes}
 
     def claim_level(self, levels: LevelPath, node_id: str) -> None:
         """Reserve a node's level for this run. Raises ``NodeError`` if another node has reserved it.
 
-        ConfigDB identifies a document by its innermost level alone, so two nodes with the same value would overwrite
-        each other's documents.
+        ConfigDB identifies a document by its innermost level alone, such as ``nodes=1``. Two nodes with the same
+        innermost level would therefore overwrite each other's documents.
         """
         name, value = levels[-1]
         with self._lock:
@@ -318,7 +325,7 @@ class RemoteEnvironment:
     def create_missing(self, data_sources: Collection[str]) -> None:
         """Create the environment and the tenant's data sources if they are missing. Raises ``ConfigDBError``.
 
-        If the server cannot add a data source, the error is saved for ``check_created``.
+        If the server cannot add a data source, the error is not raised until ``check_created`` is called.
         """
         with self._lock:
             missing_sources = [

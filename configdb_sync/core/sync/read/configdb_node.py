@@ -42,9 +42,9 @@ class RemoteNode:
     ) -> str | None:
         """Return the digest that later syncs use to detect changes, or None if reliable ETags are not available.
 
-        The digest combines the ETags read at the start of the sync with ``changed_etags``, which contains the ETags of
-        the documents written since, by definition ID. The ETags are deliberately not fetched again, because a
-        concurrent write by another client would then appear to be synced already.
+        The digest combines the ETags read at the start of the sync with ``changed_etags``. That argument maps resource
+        definition IDs to the new ETags of the documents that this sync has written. The ETags are deliberately not
+        fetched again, because a concurrent write by another client would then appear to be synced already.
         """
         if self._etags is None and not changed_etags:
             return None
@@ -114,7 +114,11 @@ class RemoteNode:
 
     @cached_property
     def ledger(self) -> Ledger:
-        """The node's ledger, which lists the override blocks rendered from rules and the keys last synced."""
+        """The node's ledger, a ConfigDB document with metadata about the node's overrides.
+
+        It records which override blocks were generated from rules. It also contains digests of the overridden keys as
+        of the last sync.
+        """
         definition_id = self._remote.bookkeeping_id
         etags = self._etags.get(definition_id) if self._etags and definition_id is not None else None
         if not self._may_have_documents or (etags and etags.overrides == EMPTY_DIGEST):
@@ -143,8 +147,9 @@ class RemoteNode:
     def store_hierarchy(self, hierarchy: Json) -> None:
         """Store the node's Hiera hierarchy for use in lookups, if it has changed. Pass None to keep the stored value.
 
-        Releases before 0.1.2 also stored digests of the sync records in this document. The digests are removed here,
-        because an older release would rely on them after a downgrade even though they are out of date.
+        Releases before 0.1.2 also stored digests of the sync records in this document. This method removes those
+        digests, because they are no longer kept up to date. After a downgrade, an older release would otherwise trust
+        them.
         """
         definition_id = self._remote.bookkeeping_id
         if definition_id is None or not self._remote.has_levels(self.levels):

@@ -24,11 +24,11 @@ from configdb_sync.infrastructure.store.records import RecordStore
 
 
 class DocumentSource(Protocol):
-    """Converts the data read for a node into documents, and declares whether they can be written back."""
+    """The interface for converting a node's data, from its files or from Nailgun, into documents."""
 
     @property
     def supports_writes(self) -> bool:
-        """Whether the documents are real files, which receive the effective data and may contain overrides."""
+        """Whether the documents are real files. If so, syncs write to them, and they may contain overrides."""
 
     def prepare_snapshot(self, snapshot: NodeSnapshot, context: RunContext, /) -> NodeSnapshot:
         """Return a snapshot that has one file for each document."""
@@ -60,8 +60,10 @@ class RunContext:
     """The state that all nodes of one run share.
 
     Attributes:
-        fingerprints: The encoded fingerprints that earlier runs have stored, by node ID.
-        tracked_keys: The result of ``KeyTracker.load_digests``, or None if the run does not track keys.
+        fingerprints: The serialized ``NodeFingerprint`` of each node, by node ID. Earlier syncs stored them so that
+            unchanged nodes can be skipped.
+        tracked_keys: The digests of the overridden keys whose deployment state is tracked, by node ID. None if this
+            sync does not track deployment states.
     """
 
     run: RunInputs

@@ -68,7 +68,7 @@ def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:
 
 
 def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
-    """Deserialize a fingerprint. Return None if it is damaged, or another version stored it in a different format."""
+    """Deserialize a fingerprint. Return None if the data is damaged or is in another release's format."""
     try:
         return msgspec.convert(decompress_json(body), NodeFingerprint)
     except (msgspec.ValidationError, DamagedValueError):
@@ -82,7 +82,7 @@ def compute_files_digest(
     nailgun_entry: str,
     records_digest: str,
 ) -> str | None:
-    """Return a digest of the node's files and their records, the settings, and the node's entry in Nailgun.
+    """Return a digest of the node's files and sync records, the settings, and the node's entry in Nailgun.
 
     Returns None if a file is unreadable.
     """

@@ -99,8 +99,8 @@ def split_node_data(
     """Split a node's data into the values of the data sources ``node`` and ``cluster``.
 
     ``previous_node`` and ``previous_cluster`` are the values last uploaded from the node's files, if any.
-    ``common_keys`` are the keys that are equal on all nodes. A mapping that was in both files is split recursively, and
-    its new keys go to ``node``, which takes precedence.
+    ``common_keys`` are the keys that are equal on all nodes. A mapping that was in both files is split recursively. Any
+    new subkeys are assigned to ``node``, which takes precedence over ``cluster``.
     """
     node_values: dict[str, Json] = {}
     cluster_values: dict[str, Json] = {}

@@ -43,10 +43,10 @@ class NodeRecords:
     newer: Mapping[str, NewerRecord]
 
     def is_superseded(self, data_source: str) -> bool:
-        """Return whether another sync may have written the file after the local sync record was saved.
+        """Return whether a file has a more recent sync record than its record in ``local``.
 
-        A record is ignored if both its environment and its source location differ, because unrelated directories may
-        use the same node IDs.
+        If so, another sync may have written the file since. The newer record is ignored if it comes from both another
+        environment and another source location, because unrelated directories may use the same node IDs.
         """
         newer = self.newer.get(data_source)
         return newer is not None and not (newer.is_other_environment and newer.is_other_source)
@@ -141,7 +141,10 @@ class OpenNode:
         return results
 
     def complete_hierarchy(self) -> Json:
-        """Return the hierarchy to store. It lists the files that could not be read, so call this after planning."""
+        """Return the node's Hiera hierarchy for storing in ConfigDB.
+
+        Call this after planning, because the result lists the files that the sync could not read.
+        """
         if self.hierarchy is None or not self.plan.problems:
             return self.hierarchy
         parse = self.context.run.source.parse
@@ -151,8 +154,8 @@ class OpenNode:
 def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePlan:
     """Identify a node from its files, and load the data needed to sync it.
 
-    If nothing has changed since the node was last in sync, return a ``NodePlan`` without changes instead. Raises
-    ``ConfigDBSyncError`` if the node cannot be synced at all.
+    If nothing has changed since the node was last in sync, the result is a ``NodePlan`` that contains no changes.
+    Raises ``ConfigDBSyncError`` if the node cannot be synced at all.
     """
     node_id, identifier = snapshot.node_id, NodeIdentifier(context.run)
     snapshot = context.run.source.prepare_snapshot(snapshot, context)
@@ -204,7 +207,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
 
 
 def digest_node_files(context: RunContext, snapshot: NodeSnapshot) -> str | None:
-    """Return the digest of a node's files for its fingerprint, or None if this sync cannot use fingerprints."""
+    """Return the digest used to detect changes to a node's files, or None if this sync must not skip the node."""
     options, node_list = context.run.options, context.run.node_list
     # Fingerprints are not valid in the `pre` stage, which skips missing files. They are also not valid for a restore or
     # with an --accept option, which may change a node that is in sync.

@@ -124,7 +124,10 @@ class IdentityGuard:
     identify: Callable[[Mapping[str, Document]], object]
 
     def check(self, path: str, action: FileAction, base_values: Document, target: Document) -> None:
-        """Raise ``NodeFileError`` if writing ``target`` would change the node's identity or its apparent release."""
+        """Raise ``NodeFileError`` if writing ``target`` would change the node's identity.
+
+        The error is also raised if creating the file would make the node appear to run another Fuel release.
+        """
         if action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
                 "overrides exist for this missing file, but it was not created. With this file, the node would seem"

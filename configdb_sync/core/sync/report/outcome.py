@@ -53,9 +53,10 @@ class NodeReport:
 
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
-        """The node's problems, excluding differences that require an operator's decision.
+        """The node's problems, except for any ``DecisionRequiredError``.
 
-        If there are no failures, the node has received every active override (F8).
+        That error only asks the operator to resolve a difference between a file and ConfigDB. If there are no failures,
+        the node has received every active override (F8).
         """
         return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
@@ -159,12 +160,12 @@ class Report(NoTruthValue):
 
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
-        """All errors, excluding differences that require an operator's decision."""
+        """All errors, except those that only ask the operator to resolve a difference between a file and ConfigDB."""
         return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
     @property
     def totals(self) -> dict[str, int | str]:
-        """The counts and the plan digest that are stored in the run history."""
+        """The sync's statistics and plan digest, for storing in the run history."""
         return {
             "nodes": len(self.nodes),
             "uploads": self.uploads,
@@ -195,8 +196,8 @@ class Report(NoTruthValue):
     def exit_code(self) -> ExitCode:
         """The exit code of the ``sync`` command.
 
-        Differences that require a decision affect the exit code of a manual sync, because the user can resolve them
-        immediately. They do not affect the exit code of a deployment stage.
+        Some differences between a file and ConfigDB must be resolved by the operator. They affect the exit code of a
+        manual sync, because the operator can act immediately. They do not affect the exit code of a deployment stage.
         """
         return self._get_exit_code(self.problems) if self.stage is None else self.outcome
 
@@ -204,7 +205,8 @@ class Report(NoTruthValue):
     def outcome(self) -> ExitCode:
         """The result that is stored in the run history and used for alerts.
 
-        Differences that require a decision do not count as a failure, because they are reported as findings (F8).
+        If the operator must resolve a difference between a file and ConfigDB, the sync is not treated as failed. The
+        difference is reported as a finding instead (F8).
         """
         return self._get_exit_code(self.failures)
 

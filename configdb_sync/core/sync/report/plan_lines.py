@@ -40,8 +40,9 @@ def format_new_data_sources(
 ) -> str:
     """Return a phrase such as ``data sources astute, globals and 11 more that are not in use yet``.
 
-    A sync creates a data source for every file that Fuel might write, but most clouds use only a few of these files.
-    Only the ``names`` that have a document in ``plans`` are listed. ``format_name`` escapes a name for the output.
+    A sync creates a data source for every file that Fuel might write, but most clouds use only a few of these files. A
+    data source is therefore listed by name only if a node in ``plans`` uses it. The others are only counted.
+    ``format_name`` escapes a name for the output.
     """
     changed_sources = {change.data_source for plan in plans for change in plan.changes}
     used_names = [name for name in names if name in changed_sources]
@@ -71,6 +72,9 @@ def find_shared_notes(plans: Iterable[NodePlan], min_nodes: int = 2) -> dict[str
 
 
 def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
-    """Return one line per override warning: node warnings with their node IDs first, then environment warnings."""
+    """Return one line per override warning.
+
+    Warnings about nodes come first and include the node IDs. Warnings about the environment follow.
+    """
     node_warnings = group_by_line((plan.node, warning.message) for plan in plans for warning in plan.warnings)
     return [*node_warnings, *(warning.message for warning in environment_warnings)]

@@ -61,7 +61,7 @@ class NodeWork:
 
     Attributes:
         node: The node, or None if it failed or was skipped.
-        decisions: The decision for each data source that was planned successfully.
+        decisions: The planned upload and file change for each data source, unless its planning failed.
         rendering: The result of applying ``rule_set``, or None if the node has no overrides.
     """
 
@@ -78,7 +78,7 @@ class NodeWork:
 
     @property
     def unread_sources(self) -> set[str]:
-        """The data sources that could not be planned."""
+        """The data sources for which no sync plan could be made."""
         return {problem.data_source for problem in self.plan.problems if problem.data_source} - self.decisions.keys()
 
 
@@ -446,7 +446,7 @@ def _may_undo_override(decision: Decision) -> bool:
 def check_effective_data(
     client: ConfigDBClient, address: DocumentAddress, decision: Decision, etags: Etags | None
 ) -> None:
-    """Raise ``UnexpectedResponseError`` if a document's effective data differs from the prediction.
+    """Raise ``UnexpectedResponseError`` if a document's effective data differs from what the plan predicted.
 
     The data is fetched only if ``etags`` are missing or do not match.
     """

@@ -37,10 +37,11 @@ class PreparedWrite:
 def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> PreparedWrite:
     """Build the new file content and the sync records for a document.
 
-    The caller must save the pending record, write the file, and then save the confirmed record. This order ensures that
-    the saved record always describes the file, so an override is never mistaken for a manual edit after a crash.
+    The result contains two sync records. The caller must save the *pending* record before writing the file, and the
+    *confirmed* record afterward. This order ensures that the saved record always describes the file, so an override is
+    never mistaken for a manual edit after a crash.
 
-    ``inherited_marks`` is the result of ``find_inherited_marks``.
+    ``inherited_marks`` contains the Ruby types of blocks copied from other files (see ``find_inherited_marks``).
 
     Raises:
         DocumentError: Ruby would be unable to read the new data.
@@ -94,9 +95,10 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
 def find_inherited_marks(
     decision: Decision, rendering: Rendering | None, decisions: Mapping[str, Decision]
 ) -> dict[str, Json]:
-    """Return the original Ruby types of the blocks that rules copy into this file from other files, by key.
+    """Return the original Ruby types of the blocks copied into this file, by top-level key.
 
-    The types must be preserved. For example, Puppet's ``:undef`` symbol must not become a string (U19).
+    Applying a rule can copy a block from another file. The values in the copy must keep their types. For example,
+    Puppet's ``:undef`` symbol must not become a string (U19).
     """
     marks: dict[str, Json] = {}
     if rendering is None or decision.file_action is FileAction.NONE:

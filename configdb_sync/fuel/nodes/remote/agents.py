@@ -99,7 +99,10 @@ def get_agent_error(outcome: Outcome) -> NodeError | None:
 
 
 def parse_command_output(outcome: Outcome) -> CommandOutput | NodeError:
-    """Return the output of a shell command, or the error if the agent did not provide it."""
+    """Extract a shell command's output from an agent's reply.
+
+    Return a ``NodeError`` if the call failed or the reply is malformed.
+    """
     agent_error = get_agent_error(outcome)
     if agent_error is not None or not isinstance(outcome, Reply):
         return agent_error or NodeError("the node's reply is malformed", node=outcome.identity)

@@ -68,7 +68,7 @@ class OutputError(ValueError):
 
 @dataclass(frozen=True)
 class CommandOutput:
-    """The outputs of the ``execute_shell_command`` agent."""
+    """A command's stdout, stderr and exit code, as returned by the ``execute_shell_command`` agent."""
 
     stdout: bytes = field(repr=False)
     stderr: bytes = field(repr=False)
@@ -94,13 +94,16 @@ def format_last_line(stderr: bytes) -> str:
 
 
 def parse_system_error(stderr: bytes) -> tuple[str, str | None]:
-    """Extract the system error, such as ``No space left on device``, from ``stderr``. Return it with its hint."""
+    """Extract the system error, such as ``No space left on device``, from ``stderr``.
+
+    Return a (message, hint) pair. The hint is None if no advice is available for the error.
+    """
     reason = re.sub(r"^.*: ", "", format_last_line(stderr)) or "no reason given"
     return reason, _HINTS_BY_STRERROR.get(reason)
 
 
 def decode_text(content: bytes) -> str:
-    """Decode bytes from a node like a file name, preserving invalid UTF-8 as surrogates."""
+    """Decode bytes from a node as UTF-8. Invalid bytes are preserved as surrogates, as in Python's file names."""
     return content.decode("utf-8", "surrogateescape")
 
 
@@ -220,8 +223,9 @@ class FileListing:
 def parse_listing(content: bytes, *, contents: bool = True, max_entries: int = ReadLimits.entries) -> FileListing:
     """Parse the decompressed output of ``read.sh``. Raises ``OutputError``.
 
-    ``contents`` indicates whether the output includes file contents. If so, truncated output or a file that changed
-    during the read results in an incomplete listing instead of an error. More than ``max_entries`` paths are an error.
+    ``contents`` indicates whether the output includes file contents. If it does, truncated output and files that
+    changed during the read are tolerated, and the returned listing is incomplete. Output with more than ``max_entries``
+    paths raises ``OutputError``.
     """
     return _ListingParser(content, max_entries, contents=contents).parse()
 
@@ -329,7 +333,7 @@ class _ListingParser:
 class ChunkedDownload:
     """A file that is downloaded in chunks. When it is finished, either ``content`` or ``error`` is set.
 
-    If the file changes during the download, it restarts until ``attempts_left`` is used up.
+    The download restarts whenever the file changes, until ``attempts_left`` reaches zero.
     """
 
     path: str

@@ -117,7 +117,7 @@ class CommandBuilder:
     def build_begin_create_command(
         self, path: str, temp_name: str, writable_paths: Sequence[str], part_names: Sequence[str]
     ) -> str:
-        """Return a command that prepares to create a file, if it is at or below one of ``writable_paths``."""
+        """Return a command that prepares to create a file. The file must be at or below one of ``writable_paths``."""
         allowed_paths = [self.root + allowed_path for allowed_path in writable_paths]
         return self.build_command(
             "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *part_names

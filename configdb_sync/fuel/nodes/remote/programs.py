@@ -66,8 +66,8 @@ def _build_program(names: tuple[str, ...], statement: str) -> str:
 def build_node_layout() -> dict[str, Any]:
     """Return the service names and system paths that ``daemons.py`` uses to find daemons on a node (U41).
 
-    The ``services`` entry is keyed by each service's system user, such as ``nova``. Programs with a matching prefix,
-    such as ``nova-api``, are recognized automatically, so the values list only the service's other programs. The
+    The ``services`` entry maps each service's system user, such as ``nova``, to a list of program names. The list omits
+    names that start with the user's name, such as ``nova-api``, because these are recognized automatically. The
     remaining entries are the paths for finding processes, supervisors and network namespaces.
     """
     services: dict[str, list[str]] = {file.project: [] for file in OPTION_FILES.values()}
@@ -85,7 +85,10 @@ def build_node_layout() -> dict[str, Any]:
 
 
 def build_daemons_arguments() -> list[str]:
-    """Return the leading arguments for ``health.sh`` and ``restart.sh``: ``daemons.py`` and the node layout (U41)."""
+    """Return the first arguments for ``health.sh`` and ``restart.sh`` (U41).
+
+    The arguments contain the ``daemons.py`` program and the result of ``build_node_layout``.
+    """
     return [_build_program(("texts", "daemons"), "module.main()"), json.dumps(build_node_layout())]
 
 
@@ -104,7 +107,10 @@ def build_call_arguments(action: str, requests: Iterable[object], inbox: str = "
 
 
 def parse_reply(line: str, result_type: Any) -> Any:
-    """Return the result of one request, or a ``NodeError`` with the program's message. Raises ``ValueError``."""
+    """Parse one reply line from a program that ran on a node, and return its result.
+
+    If the program reported an error, return a ``NodeError``. Raises ``ValueError`` if the line is malformed.
+    """
     try:
         reply = msgspec.json.decode(line, type=_Reply[result_type])
     except (msgspec.DecodeError, RecursionError):

@@ -1,11 +1,11 @@
-"""Replaces, creates and removes a file on a node through the two agents (FILE-01, FILE-02, FILE-04, FILE-05).
+"""Replaces, creates and removes a file on a node over MCollective (FILE-01, FILE-02, FILE-04, FILE-05).
 
 The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. The
-content is uploaded in compressed form. A second command unpacks it, verifies its digest, checks that the old file is
-unchanged, copies its attributes and renames the new file over it.
+content is uploaded in compressed form. A second command unpacks the content, verifies its digest, and checks that the
+old file is unchanged. It then copies the old file's attributes to the new file, and renames the new file into place.
 
-If a write is killed, a later write removes its directory. An upload that arrives too late fails because the directory
-is gone, so it leaves nothing behind.
+If a write is killed, the leftover temporary directory is removed by a later write. An upload that arrives after the
+directory was removed fails, and leaves no files behind.
 """
 
 from __future__ import annotations
@@ -68,7 +68,10 @@ class RemoteFileWriter:
     splitter: DocumentSplitter
 
     def replace(self, path: str, content: bytes, expected: NodeFile, writable: WritablePaths) -> NodeFile:
-        """Replace the file that was read as ``expected``. Raises ``FileChangedError`` or ``NodeFileError``."""
+        """Replace a file, provided that it still matches ``expected``.
+
+        Raises ``FileChangedError`` if the file has changed, and ``NodeFileError`` for other failures.
+        """
         requires_astute_link = not writable.allows(expected.target)
         if requires_astute_link and not writable.allows_via_astute_link(expected.target):
             raise writable.build_error(expected.target)

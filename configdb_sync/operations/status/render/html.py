@@ -85,7 +85,11 @@ def _compute_base64_sha256(text: str) -> str:
 
 @cache
 def build_security_policy(*, is_served_over_http: bool = True) -> str:
-    """Return the content security policy. A standalone file has no forms and cannot use ``frame-ancestors``."""
+    """Return the content security policy for a page.
+
+    Pass ``is_served_over_http=False`` for a standalone HTML file. The policy then forbids submitting forms, and omits
+    ``frame-ancestors``, which works only in an HTTP header.
+    """
     directives = [
         "default-src 'none'",
         f"style-src 'sha256-{_compute_base64_sha256(_read_asset('style.css'))}'",
@@ -160,7 +164,8 @@ def allow_breaks_in_long_words(text: str) -> Markup:
 def format_age(time: datetime, now: datetime | None) -> str:
     """Format how long ago a time was, such as ``5 min ago``.
 
-    Returns an empty string if ``now`` is None, as for a standalone file that will be read later.
+    Returns an empty string if ``now`` is None. This is used for standalone HTML files, where a relative time would
+    become outdated.
     """
     if now is None:
         return ""
@@ -176,10 +181,12 @@ def format_age(time: datetime, now: datetime | None) -> str:
 
 
 def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> dict[str, str]:
-    """Return the commands that resolve a state or a finding, each mapped to its purpose or to an empty string.
+    """Return the commands that an operator can run to resolve a state, such as ``drifted``, or a finding.
 
-    A long list of ``node_ids`` is omitted, so that the command applies to all nodes. The commands for drift always list
-    their nodes, because they would otherwise accept or undo unrelated edits on other nodes.
+    The result maps each command to a description, which may be empty.
+
+    If there are many ``node_ids``, the ``--node`` option is omitted, so the command applies to all nodes. Commands that
+    resolve drift always keep the option, to avoid accepting or undoing unrelated edits on other nodes.
     """
     lists_nodes = len(node_ids) <= _MAX_NODES_IN_COMMAND or state == State.DRIFTED
     selection = f" --node {shlex.quote(','.join(node_ids))}" if node_ids and lists_nodes else ""
@@ -291,7 +298,9 @@ Column = tuple[MatrixColumn, "str | None"]
 
 
 class CellRenderer:
-    """Renders the cells of matrix rows. Most nodes have the same states, so each combination is rendered only once.
+    """Renders the cells of the node status table, which has one row per node and one column per data source.
+
+    Most nodes have the same file states, so each combination of states is rendered only once.
 
     ``columns`` lists the data sources that have a file on at least one node. ``empty_columns`` lists the rest.
     """
@@ -328,7 +337,7 @@ class CellRenderer:
 
 
 def render_matrix(view: MatrixView, links: Links) -> Markup:
-    """Render the matrix as a table."""
+    """Render the status of each data source on each node as an HTML table."""
     columns: list[Column] = [
         (source, None if source.tenant is None else links.data_source(view.environment, source.name))
         for source in view.data_sources

@@ -22,7 +22,7 @@ class Links:
     level_separator: str = "?level="
 
     def environment(self, environment_id: int) -> str:
-        """Return the URL of an environment's node matrix."""
+        """Return the URL of an environment's page, which shows the status of its nodes."""
         return f"{ROOT_URL}/environments/{environment_id}"
 
     def node(self, environment_id: int, node_id: str) -> str | None:
@@ -54,7 +54,7 @@ class Links:
         return self._build_subpage_url(environment_id, "lookup")
 
     def data_source(self, environment_id: int, name: str) -> str | None:
-        """Return the URL of a data source. Append ``level_separator`` and a level to it."""
+        """Return the base URL of a data source. The caller appends ``level_separator`` and a level."""
         return self._build_subpage_url(environment_id, f"resources/{quote_path(name)}")
 
     def _build_subpage_url(self, environment_id: int, subpage: str) -> str:

@@ -33,9 +33,9 @@ _MAX_RUNS = 50
 
 @dataclass(frozen=True)
 class FileLinks(Links):
-    """Builds links to anchors within the standalone file.
+    """Builds links to anchors within the standalone HTML file.
 
-    ``complete_environments`` contains the IDs of the environments for which no documents were omitted.
+    ``complete_environments`` contains the IDs of the environments whose documents are all included in the file.
     """
 
     level_separator: str = "-"
@@ -65,7 +65,10 @@ class FileLinks(Links):
         return ""
 
     def data_source(self, environment_id: int, name: str) -> str | None:
-        """Return the anchor prefix for a data source's documents, or None if documents may have been omitted."""
+        """Return the anchor prefix for a data source's documents.
+
+        Returns None if the HTML file omits some of the environment's documents, because the anchor might not exist.
+        """
         return f"#d-{environment_id}-{percent_encode(name)}" if environment_id in self.complete_environments else None
 
 

@@ -30,7 +30,11 @@ def read_modules(package_directory):
 
 
 def find_scopes(package_directory):
-    """Return ``OptionDescription.scope`` by option name. An option whose scope is unclear is omitted."""
+    """Return where Cinder reads each option: in the backend sections, in ``DEFAULT``, or in both.
+
+    The result maps option names to values for ``OptionDescription.scope``. An option is omitted if its scope is
+    unclear.
+    """
     driver_names, default_reads, backend_reads = set(), set(), set()
     try:
         for path, source in read_modules(package_directory):

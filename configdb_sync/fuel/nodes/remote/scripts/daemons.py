@@ -196,7 +196,7 @@ class Supervisors(object):
         self._services = layout["services"]
 
     def identify(self, process, user, command, job):
-        """Return a ``Daemon`` for a process, or None if its name or owner rules it out.
+        """Return a ``Daemon`` for a process, or None if its name or owner shows that it is not a daemon.
 
         A process without a supervisor is returned with ``is_supervised`` set to false. ``command`` is the result of
         ``read_command``. ``job`` is the init job of the process, or of its nearest ancestor that has a job.
@@ -277,7 +277,10 @@ def list_open_files(layout, pid):
 
 
 def list_connections(layout, daemons):
-    """Yield ``(0, program)`` for each daemon, and ``(inode, program)`` for each of its RabbitMQ connections."""
+    """Yield ``(socket inode, program)`` for each RabbitMQ connection of the given daemons.
+
+    Every daemon also produces one ``(0, program)`` pair, so daemons without connections are listed too.
+    """
     # Match sockets by inode. The process column of ss is unsafe, because a crafted name can imitate another PID.
     listing = run("ss", "-tne", "state", "established", BROKER_PORTS) if daemons else ""
     inodes = {"socket:[%s]" % inode: inode for inode in re.findall(r"(?m)^.*? ino:(\d+)", listing)}
@@ -289,7 +292,10 @@ def list_connections(layout, daemons):
 
 
 def answer_query(layout, query, programs):
-    """Run a query and return (number, name) pairs. The queries are documented in ``daemons.sh``."""
+    """Run one of the queries that are documented in ``daemons.sh``.
+
+    Return (process ID, name) pairs. The ``connections`` query returns socket inodes instead of process IDs.
+    """
     if query == "jobs":
         return [(job.pid, job.name) for job in list_jobs(layout) if job.is_running]
     if query == "apache":

@@ -163,7 +163,7 @@ def list_references(texts):
 
 
 def is_resolvable(catalog, section, reference):
-    """Return whether ``$reference``, when used in ``section``, refers to an option by its current name."""
+    """Return whether a ``$name`` reference in ``section`` matches the current name of a declared option."""
     names = [tuple(reference.split(".", 1))] if "." in reference else [(section, reference), ("DEFAULT", reference)]
     return any(
         list_names(declaration)[0] == (fold_section(group), name)

@@ -79,7 +79,10 @@ def revert_options(content, copy, titles):
 
 
 def drop_new_section(content, copy):
-    """Return the ``IniFile`` without an empty section that ``place_lines`` added after the backup ``copy``."""
+    """Remove an empty section that was left behind by reverting an option, and return the resulting ``IniFile``.
+
+    Sections that also exist in the backup, ``copy``, are kept.
+    """
     old_sections = {block.section for block in copy.blocks}
     for block in content.blocks:
         before, after = content.lines[: block.start], content.lines[block.start + 1 :]
@@ -176,8 +179,8 @@ def list_files(request):
 def keep(request):
     """Back up the requested files, and delete the backups that are no longer needed.
 
-    Each file is copied once for ``restore``, and once for each option in its ``titles`` so that the option can be
-    reverted later.
+    One copy of each file is made for rollbacks with ``restore``. An additional copy is made for each option in the
+    file's ``titles`` list, so that the option can be reverted individually later.
     """
     directory = request["copies"]
     originals = {locate_original(directory, path, title) for path, title in request["originals"]}

@@ -92,7 +92,7 @@ def list_interfaces(layout):
 
 
 def enter_namespace(stream):
-    """Move this process to the network namespace of an open file. Raises ``OSError``."""
+    """Move this process into a network namespace, given the open namespace file. Raises ``OSError``."""
     if ctypes.CDLL(None, use_errno=True).setns(stream.fileno(), CLONE_NEWNET):
         raise OSError(ctypes.get_errno(), "setns failed")
 
@@ -197,7 +197,10 @@ def probe_api(api, address, seconds):
 
 
 def plan_apis(layout, seconds, apis):
-    """Yield a (user, probe) pair for each listening API. ``apis`` is a JSON list of ``ProbedApi`` objects."""
+    """Yield ``(None, probe function)`` for each API that is listening on this node.
+
+    None means that the probe runs without switching users. ``apis`` is a JSON list of ``ProbedApi`` objects.
+    """
     listeners = [entry for entry in list_sockets(layout, "tcp") if entry.state == TCP_LISTEN]
     for api in json.loads(apis):
         service_uids = find_users([api["user"]])
@@ -223,7 +226,7 @@ def probe_databases(daemon, layout):
 
 
 def plan_databases(layout, *programs):
-    """Yield a (user, probe) pair for each running daemon whose program is in ``programs``."""
+    """Yield a database probe for each running daemon in ``programs``, as a (system user, function) pair."""
     for daemon in find_daemons(layout, programs):
         yield get_service(daemon), functools.partial(probe_databases, daemon, layout)
 
@@ -270,7 +273,7 @@ def probe_dhcp_servers(daemon, layout, namespaces):
 
 
 def plan_networks(layout):
-    """Yield a (user, probe) pair for each of Neutron's L3 and DHCP agents."""
+    """Yield a probe for each Neutron L3 or DHCP agent, as a (system user, function) pair."""
     probes = {"neutron-l3-agent": probe_routers, "neutron-dhcp-agent": probe_dhcp_servers}
     agents = find_daemons(layout, probes)
     namespaces = read_namespaces(layout) if agents else {}
@@ -321,7 +324,10 @@ def probe_backends(daemon, layout, log_paths):
 
 
 def plan_volumes(layout):
-    """Yield a (user, probe) pair for each ``cinder-volume``. With VMware, a node has several."""
+    """Yield a probe for each ``cinder-volume`` daemon, as a (system user, function) pair.
+
+    With VMware, a node runs several of these daemons.
+    """
     for daemon in find_daemons(layout, ["cinder-volume"]):
         log_paths = {path for path in list_open_files(layout, daemon.process.pid) if path.endswith(".log")}
         yield "cinder", functools.partial(probe_backends, daemon, layout, log_paths)
@@ -345,7 +351,11 @@ def run_probe(user, probe):
 
 
 def main():
-    """Run probes in parallel. The command line contains the node layout, the probe kind and the probe arguments."""
+    """Run probes in parallel.
+
+    The command-line arguments are the result of ``build_node_layout``, the kind of probe, and the probe's own
+    arguments.
+    """
     layout, kind = json.loads(sys.argv[1]), sys.argv[2]
     plan = {"apis": plan_apis, "databases": plan_databases, "networks": plan_networks, "volumes": plan_volumes}[kind]
     try:

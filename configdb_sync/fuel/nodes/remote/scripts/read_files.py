@@ -141,7 +141,7 @@ def describe_reader(reader, layout):
 
 
 def describe_other_files(file, readers):
-    """Yield an ``OptionSource`` for each file, other than ``file``, that the given daemons read.
+    """Yield an ``OptionSource`` for each of the given daemons' configuration files, except ``file``.
 
     A file is read only if the daemons' users have permission to read it.
     """
