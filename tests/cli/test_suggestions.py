@@ -43,7 +43,7 @@ PLACEHOLDERS = {
     r"node|^OLD$": "2",
     r"^NEW$": "3",
     r"present_name": "admin",
-    r"wanted_name": "blue",
+    r"requested_name": "blue",
     r"tenant|owner|^DESTINATION$": "acme",
     r"file|path": "{directory}/file",
     r"url": "https://fuel.example.com:8082",

@@ -126,7 +126,7 @@ def describe_failure(failure: Failure, subject: str) -> str:
 
     ``subject`` is the phrase that refers to the change in the message.
     """
-    return f"{subject} failed {failure.circumstances}, so no further node gets it; {FAILURE_HINT}"
+    return f"{subject} failed {failure.circumstances}, so it will not be applied to more nodes; {FAILURE_HINT}"
 
 
 def describe_unfinished_change(key: KeyPath) -> str:

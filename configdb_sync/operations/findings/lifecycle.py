@@ -208,7 +208,7 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
 def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: Collection[str]) -> None:
     """Replace the stored list of removed nodes with ``removed_ids``, and resolve the findings for these nodes.
 
-    See ``store.removed_nodes``.
+    A ``rollout-interrupted`` finding remains open until the rollout is finished. See ``store.removed_nodes``.
     """
     nodes = RemovedNodeStore(store.database, environment_id)
     old_ids = nodes.load()

@@ -229,7 +229,7 @@ def restore(request):
     for file in list_files(request):
         path, titles = file["path"], file["titles"]
         try:
-            copy = require_copy(locate_copy(request["copies"], path), "old lines of " + path)
+            copy = require_copy(locate_copy(request["copies"], path), "previous options in " + path)
             desired = {title: copy.list_texts(title) for title in titles}
             with SafeFile(path, file["project"], is_written=True) as target:
                 old = IniFile(path, target.read_lines())
