@@ -14,8 +14,8 @@ DEFAULT_BATCH_SIZE = "20%"
 
 REMOVED_DEPLOY_ARGUMENTS = dict.fromkeys(
     ("quick", "task"),
-    "omit this argument, because services could keep the old value if only some tasks ran."
-    " To deploy without running tasks,"
+    "omit this argument. It ran only some of Fuel's tasks, so services could keep the old value."
+    " For a faster rollout that runs no tasks,"
     " override a service option such as nova.conf:DEFAULT/debug",
 )
 """The ``deploy`` arguments that were removed after release 0.1.1, each mapped to the hint for its error."""

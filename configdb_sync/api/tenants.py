@@ -206,7 +206,8 @@ class Tenants:
             )
             if unknown_names := [name for name in data_sources if name not in definition_ids]:
                 raise SettingsError(
-                    f"environment {environment} has no data source {unknown_names[0]!r} without an owner",
+                    f"data source {unknown_names[0]!r} already has an owner,"
+                    f" or does not exist in environment {environment}",
                     hint=f"data sources without an owner: {', '.join(sorted(definition_ids)) or 'none'}",
                 )
             selected_ids = {name: definition_ids[name] for name in data_sources or definition_ids}

@@ -203,7 +203,7 @@ def override(
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
 @with_sync(*CONNECTION_SETTINGS, "tenant", "wait", min_id=0)
-@data_source_option("The data source.  [default: where the key is overridden]")
+@data_source_option("The data source.  [default: the one in which the key is overridden]")
 @level_option
 @selection_options
 @click.option(

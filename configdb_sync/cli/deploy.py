@@ -347,7 +347,7 @@ class _SignalHandler:
         self._has_had_ctrl_c |= is_ctrl_c
         cause = "Ctrl-C" if is_ctrl_c else signal.Signals(number).name
         self.interruption.request(cause, roll_back=number != signal.SIGHUP)
-        advice = " Press Ctrl-C again to exit without checking it." if is_ctrl_c else ""
+        advice = " Press Ctrl-C again to exit now and leave the batch unfinished." if is_ctrl_c else ""
         # The signal may have come in the middle of a write to sys.stderr, which is not reentrant.
         with suppress(OSError):
             os.write(2, f"\nStopping. The current batch will be finished or rolled back first.{advice}\n".encode())
@@ -367,25 +367,25 @@ class _SignalHandler:
     metavar="SIZE",
     default=DEFAULT_BATCH_SIZE,
     show_default=True,
-    help="Nodes per batch after the canaries: a number or a percentage.",
+    help="Number or percentage of nodes per batch, after the first (canary) nodes.",
 )
 @click.option(
     "--together",
     multiple=True,
     metavar="ROLES",
     callback=split_names,
-    help="Deploy a whole cluster (e.g. controller) in one batch.",
+    help="Deploy all nodes of a clustered role, such as controller, in one batch.",
 )
 @click.option("--check", metavar="COMMAND", help="Run COMMAND after each batch, and stop if it fails.")
 @click.option("--health-timeout", metavar="DURATION", help="Time to wait for services, e.g. 10m (min. 150s).")
 @click.option("--allow-degraded", is_flag=True, help="Continue even if a cluster is degraded.")
 @click.option("--allow-agent-restart", is_flag=True, help="Allow L3/DHCP agent restarts, which drop traffic.")
-@click.option("--allow-saved-changes", is_flag=True, help="Run tasks even if Fuel has undeployed changes.")
+@click.option("--allow-saved-changes", is_flag=True, help="Let tasks also deploy changes saved in the Fuel UI.")
 @click.option(
     "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are expected to stop."
 )
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
-@click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not on Fuel 9.0.")
+@click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not supported on Fuel 9.0.")
 @yes_option
 @output_option(RolloutPlanOutput | RolloutReportOutput, formats=("text", "json"))
 def deploy(

@@ -53,8 +53,8 @@ def _with_history(function: F) -> F:
 
     @with_session(*CONNECTION_SETTINGS)
     @env_option(
-        "The environment ID. Defaults to the env setting. If that is not set, the command uses all"
-        " environments. A command that needs a single environment selects it automatically if only one exists.",
+        "The environment ID. Defaults to the env setting, or else to all environments."
+        " If there are several environments, you must select one to show a change or to use --data-source.",
         min_id=0,
         required=False,
     )

@@ -250,8 +250,8 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
     "source",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     metavar="DIR",
-    help="Directory that contains the files of all existing nodes.  [default: the directory used by the last sync,"
-    " if Nailgun is not configured]",
+    help="Directory of node files. Nodes that are found in it still exist, so they are not forgotten."
+    "  [default: the directory used by the last sync, if Nailgun is not configured]",
 )
 @_names_argument
 @target_option(
@@ -346,7 +346,7 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
     ]:
         yield f"Nodes with overrides are kept: {format_names(kept_ids)}"
         yield (
-            "To keep the overrides, run `configdb-sync node replace OLD NEW` first."
+            "To move the overrides to another node, run `configdb-sync node replace OLD NEW` first."
             " To delete them, add --remove-overrides."
         )
 

@@ -39,7 +39,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "time_limit": (
             "SECONDS",
             "Stop the run after this time.",
-            "no limit, or the time that Fuel allows with --stage",
+            "no limit; with --stage, the time that Fuel allows",
         ),
         "failure_policy": (
             "LIST",

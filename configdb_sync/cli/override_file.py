@@ -142,8 +142,8 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
 @click.option(
     "--force",
     is_flag=True,
-    help="Take over existing rules even if their values differ from FILE."
-    " Also replace the rules document if it is damaged.",
+    help="Overwrite rules that another file or a command set to a different value."
+    " Also replace all stored rules if they are damaged.",
 )
 @click.option(
     "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Does not require ConfigDB or secrets."
@@ -236,7 +236,7 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
         names = ", ".join(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
         yield f"The file does not declare {names} (set by {manager})."
     if names := format_names(f"{format_key([address.key])} {address.location}" for address in result.raw):
-        yield f"The file cannot declare the raw override of {names}."
+        yield f"The file can declare only rules, so it does not manage the raw override of {names}."
 
 
 def _format_total(result: ApplyResult, *, dry_run: bool) -> str:

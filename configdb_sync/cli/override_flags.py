@@ -20,7 +20,7 @@ new_key_option = click.option("--new-key", is_flag=True, help="Allow a key that 
 new_node_option = click.option(
     "--new-node",
     is_flag=True,
-    help="Allow a node or role that has not been synced yet, or that lacks the service whose option you set.",
+    help="Allow a node or role that has not been synced yet. Also allow options of services that the nodes lack.",
 )
 change_type_option = click.option(
     "--change-type", is_flag=True, help="Do not convert new values to the key's current type."

@@ -83,7 +83,7 @@ def _warn_about_fuel(result: ChangeResult) -> None:
     The warning is not printed for a blocked change, because its ``value_changes`` is empty.
     """
     if result.can_deploy and result.value_changes:
-        show_escaped_lines([Note("Fuel's next deployment will apply this change without checks.")])
+        show_escaped_lines([Note("Fuel's next deployment will apply this change without health checks.")])
 
 
 def show_raw_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:

@@ -116,9 +116,9 @@ _STORED_KEYS = Table(
 @click.option(
     "--merge",
     type=click.Choice([strategy.value for strategy in MergeStrategy]),
-    help="Hiera's merge behavior. Defaults to 'deep' for the key named 'configuration', and to 'first' for"
-    " other keys. With"
-    " --explain, defaults to the behavior of the tasks that read the key.",
+    help="How to combine the key's values from several files."
+    " The default is 'first' ('deep' for the key named 'configuration')."
+    " With --explain, the default is the method used by the tasks that read the key.",
 )
 @click.option(
     "--explain", is_flag=True, help="Show the documents that contain the key, and the tasks that may read it."
@@ -279,11 +279,11 @@ def _format_readers(explanation: Explanation) -> Iterator[str]:
     if explanation.readers is None:
         yield "To see which tasks read the key, give --manifests."
     elif not explanation.readers:
-        yield "None of the node's tasks was found to read the key."
+        yield "No task that reads the key was found for this node."
     for merge, tasks in explanation.group_readers().items():
         yield f"Tasks that may read it by {merge.label}: {', '.join(tasks)}"
     if explanation.is_globals_input:
-        yield "Fuel's globals task derives other keys from this key. They change only after that task runs."
+        yield "Fuel's globals task derives other keys from this key. The derived keys change only after that task runs."
     if explanation.derived_readers:
         yield f"Other tasks that may read the derived keys: {', '.join(explanation.derived_readers)}"
     if explanation.unscanned:

@@ -38,8 +38,18 @@ _report_option = file_option("--report", text="Also write the result to FILE, wh
 def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
     """Add ``--accept-node`` and ``--accept-configdb``, passed as ``accept="node"`` or ``accept="configdb"``."""
 
-    @click.option("--accept-node", is_flag=True, help="Resolve ambiguous changes in favor of the node.")
-    @click.option("--accept-configdb", is_flag=True, help="Resolve ambiguous changes in favor of ConfigDB.")
+    @click.option(
+        "--accept-node",
+        is_flag=True,
+        help="If it is unclear whether a value in a node's file came from Fuel or from an override,"
+        " keep it and treat it as the value from Fuel.",
+    )
+    @click.option(
+        "--accept-configdb",
+        is_flag=True,
+        help="If it is unclear whether a value in a node's file came from Fuel or from an override,"
+        " replace it with the value in ConfigDB.",
+    )
     @functools.wraps(function)
     def wrapper(*args: Any, accept_node: bool, accept_configdb: bool, **kwargs: Any) -> Any:
         if accept_node and accept_configdb:
@@ -152,7 +162,7 @@ def approve(session: Session, *, digest: str) -> None:
     """
     change_count = Workspace.from_session(session).approve(digest)
     if change_count is None:
-        show_message(f"Approved digest {digest}. No sync has withheld these changes yet.")
+        show_message(f"Approved digest {digest}. No sync has withheld changes with this digest yet.")
         show_note("For the approval to apply, sync the same nodes that you selected for the plan.")
     else:
         show_message(f"Approved {format_count(change_count, 'change')}.")

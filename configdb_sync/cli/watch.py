@@ -104,7 +104,7 @@ _FINDINGS = Table(
 @with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", "manifests", needs_state=False)
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
-    "An environment to check; may be repeated.  [default: the env setting, the environment in DIR, or all"
+    "An environment to check; may be repeated.  [default: the env setting, the environment in --from DIR, or all"
     " environments]",
     required=False,
     multiple=True,
@@ -130,7 +130,7 @@ _FINDINGS = Table(
     default="7d",
     show_default=True,
     metavar="DURATION",
-    help="Count an override as expiring if it expires within this time.",
+    help="Count the rules that expire within this time in the overrides_expiring metric.",
 )
 @file_option("--text-file", text="Also write the metrics to FILE (mode 0644), for the Prometheus node exporter.")
 @click.option("--no-notify", is_flag=True, help="Do not post notifications to the Fuel UI.")

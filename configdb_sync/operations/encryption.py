@@ -164,9 +164,10 @@ def _check_uses_key_file(
     if not any(value_counts.get(key_id) for key_id in key_ids):
         problem = "has no data that is encrypted with this key file" if database_info.exists else "does not exist"
         raise StateError(
-            f"{database_info.kind.description} {redact_database_url(database_info.url_without_keys)} {problem},"
-            " so the key cannot be confirmed as unused",
-            hint="check `state`, `database` and `configdb_database`; if they are right, pass `force`",
+            f"{database_info.kind.description} {redact_database_url(database_info.url_without_keys)} {problem}. This"
+            " may be the wrong database, and the right one may still need the key",
+            hint="check `state`, `database` and `configdb_database`; if they are right, pass `force` to drop the"
+            " key anyway",
         )
 
 

@@ -260,7 +260,11 @@ class TenantsApplication:
             purged_at = self.context.registry.find_purge_time(tenant_id)
             if purged_at is not None and issued_at < purged_at:
                 challenge = ("WWW-Authenticate", 'Keystone realm="tenants"')
-                raise http_error(401, "the token was issued before this tenant was purged; log in again", challenge)
+                raise http_error(
+                    401,
+                    "the token was issued before an earlier tenant with this ID was purged; log in again",
+                    challenge,
+                )
         return True
 
     def _record_usage(

@@ -154,7 +154,7 @@ def _check_environments_are_idle(holdings: Sequence[EnvironmentHolding]) -> None
     for holding in holdings:
         if holding.status is Status.BUILD:
             raise ResourceBusyError(
-                f"environment {holding.environment} cannot be moved while a status driver reports BUILD",
+                f"environment {holding.environment} cannot be moved while it is busy (a status driver reports BUILD)",
                 hint="try again when the tenant API shows a different status for the environment",
             )
 

@@ -251,10 +251,9 @@ def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
     )
     if tenant_ids and now - last_change_time >= MICROSECONDS_PER_DAY:
         raise SettingsError(
-            f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong."
-            " The clock shows"
-            f" {from_microseconds(now):%Y-%m-%d %H:%M} UTC, at least a day after the last change to a tenant at"
-            f" {from_microseconds(last_change_time):%Y-%m-%d %H:%M} UTC",
+            f"purging {', '.join(map(repr, tenant_ids))} needs confirmation, because a clock that is ahead would end"
+            f" the retention period too early. The clock shows {from_microseconds(now):%Y-%m-%d %H:%M} UTC, at least"
+            f" a day after the last change to a tenant at {from_microseconds(last_change_time):%Y-%m-%d %H:%M} UTC",
             hint="if the clock is correct, pass `clock_is_right`",
         )
 

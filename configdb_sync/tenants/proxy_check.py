@@ -20,7 +20,9 @@ _TIMEOUT_SECONDS = 10.0
 _LONGEST_TENANT_ID = quote("\U0001f600" * MAX_TENANT_ID_LENGTH)
 # The first ID is deliberately one character too long, so that the request is not logged as a tenant's usage.
 _LONGEST_TARGET = f"/v1.0/{_LONGEST_TENANT_ID}x/action/move?dest={_LONGEST_TENANT_ID}"
-_COMPRESSION_PROBLEM = "a proxy compresses responses, which changes their ETags and breaks conditional moves"
+_COMPRESSION_PROBLEM = (
+    "a proxy compresses responses, which changes their ETags, so move requests that send If-Match fail"
+)
 
 
 @dataclass(frozen=True)

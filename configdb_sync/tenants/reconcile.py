@@ -166,7 +166,8 @@ def purge_definitions(
             continue
         if definition.name != data_source or not _is_tenant_component(component, component_name, environment):
             actions.append(
-                f"kept definition {definition_id}: the ID now belongs to {definition.name!r} in {component.name!r}"
+                f"kept definition {definition_id} instead of purging it: the ID now belongs to another data source,"
+                f" {definition.name!r} in component {component.name!r}"
             )
             continue
         purged_names_by_id[definition_id] = data_source

@@ -375,7 +375,7 @@ def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_pa
     example("admin", "backup", tmp_path / "backup.tgz")
     example("override", "set", "rabbit.user=second", "debug=true", "--all", "--sync")
     output = example("admin", "restore", tmp_path / "backup.tgz", "--replace").out
-    assert ("applies the overrides in the backup" in output, "unchanged until you choose" in output) == (True, True)
+    assert ("applies the overrides in the backup" in output, "keep their current values" in output) == (True, True)
     assert example("sync").code == ExitCode.PARTIAL
     for key, value in (("rabbit.user", "first"), ("debug", True)):
         assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value

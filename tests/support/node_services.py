@@ -228,7 +228,7 @@ class ServiceNode:
     def restore_files(self, options: Collection[OptionName]) -> None:
         """Like the action ``restore``."""
         if self.saved_options is None:
-            raise ScriptError("the node has no backup of the old lines")
+            raise ScriptError("the node has no backup of the previous options")
         self.write_options({title: self.saved_options.get(title) for _, title in options})
 
 

@@ -110,7 +110,9 @@ def test_lists_of_rules_agree_with_the_routes() -> None:
 @pytest.mark.parametrize("rule", [*ADMIN_WRITE_RULES, ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE])
 def test_neither_service_lets_a_tenant_write_or_points_to_the_other(tmp_path: Path, rule: str) -> None:
     path = write_policy(tmp_path, f'"mine": "rule:own_tenant"\n"{rule}": "rule:operator or rule:mine"\n')
-    with pytest.raises(SettingsError, match=r"line 1: .* tenants are read-only in both services") as raised:
+    with pytest.raises(
+        SettingsError, match=r"line 1: .* tenants are read-only in both ConfigDB and the tenant service"
+    ) as raised:
         create_policy(path)
     assert "API" not in raised.value.message
     assert run_cli_command("tenant", "policy", path).code == 2

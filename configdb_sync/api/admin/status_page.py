@@ -77,9 +77,9 @@ def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSet
 def _check_page_url(session: Session) -> None:
     if get_page_url(session.settings) is None:
         raise SettingsError(
-            "the page would have no fixed HTTPS address that other machines can reach",
+            "the status page needs a fixed HTTPS address that other machines can reach",
             hint="do not use a loopback address or port 0. If the settings file has a services.tenants section,"
-            " either remove that section or set page_url",
+            " it takes precedence over this command, so either remove that section or set page_url",
         )
 
 

@@ -109,7 +109,7 @@ def parse_health_timeout(timeout: str | timedelta | None) -> float:
     # services are healthy.
     if span.total_seconds() < MAX_WAIT_SECONDS:
         raise SettingsError(
-            f"`health_timeout` is {timeout}, which is less than the default of {MAX_WAIT_SECONDS:.0f} seconds",
+            f"`health_timeout` is {timeout}, which is less than the minimum of {MAX_WAIT_SECONDS:.0f} seconds",
             hint="give 3m or more, or leave it out",
         )
     return span.total_seconds()

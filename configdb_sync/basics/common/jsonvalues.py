@@ -237,7 +237,7 @@ class DamagedValueError(DamagedStateError, ValueError):
     """A stored value does not match its checksum (R8)."""
 
     message: str = "a database contains a damaged value"
-    hint: str = "run `configdb-sync doctor` to find it, and restore a backup"
+    hint: str = "run `configdb-sync doctor` to find the damaged value, and restore a backup"
 
 
 def decompress(body: bytes) -> bytes:

@@ -320,7 +320,7 @@ def _build_key_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> 
 def _build_collision_error(subject: str, position: Position | None = None) -> UnreadableDocumentError:
     """Return the error for two keys, such as ``1`` and ``"1"``, that would be the same in JSON."""
     return build_document_error(
-        f"{subject} with a different type, and JSON cannot distinguish them",
+        f"{subject} with a different type (such as 1 and '1'), and JSON cannot distinguish them",
         position,
         "rename or remove one of the two keys",
     )

@@ -197,7 +197,8 @@ def _parse_merge_behavior(config: Mapping[str, Json]) -> tuple[MergeStrategy, li
     notes = []
     if behavior == "deep":
         notes.append(
-            "'merge_behavior: deep' is ignored here, but on the node it makes hiera_hash prefer lower-priority files"
+            "'merge_behavior: deep' is ignored by configdb-sync. Puppet might read a different value,"
+            " because this setting makes hiera_hash prefer lower-priority files"
         )
     if config.get("deep_merge_options"):
         notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")
@@ -220,7 +221,7 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
         data_function = level_with_defaults.get("data_hash", "yaml_data")
         directory = level_with_defaults.get("datadir")
         if data_function not in _FUNCTIONS or locations is None:
-            notes.append(f"the entry {name!r} is ignored because it does not read YAML files by name")
+            notes.append(f"the entry {name!r} is ignored because it does not list paths of YAML files")
         elif data_function == "yaml_data" and (
             not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR
         ):

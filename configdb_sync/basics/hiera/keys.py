@@ -71,8 +71,8 @@ def parse_option_key(text: str) -> KeyPath | None:
     advice = suggest_names(match["file"], similar_names) or f"{KNOWN_FILES_HINT}; "
     raise SettingsError(
         f"{match['file']} is not a known configuration file",
-        hint=f"{advice}for another file, use its Puppet resource type, which is usually SERVICE_config:"
-        " configuration.TYPE.SECTION/OPTION.value."
+        hint=f"{advice}for another file, write the key as configuration.TYPE.SECTION/OPTION.value."
+        " TYPE is the file's Puppet resource type, usually SERVICE_config."
         " Keys in this form are not checked, so select only nodes that have the file",
     )
 

@@ -285,4 +285,4 @@ def _find_uncertain_sources(
 
 
 def _describe_candidate(level: HieraLevel, file: str) -> str:
-    return f"{level} in hiera.yaml has an unknown variable, and may refer to {file}"
+    return f"{level} in hiera.yaml has an unknown variable, so it is unclear whether Puppet reads {file}"

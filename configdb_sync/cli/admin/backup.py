@@ -54,9 +54,9 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
         )
     show_message(
         "The next sync or deployment applies the overrides in the backup, including any old passwords."
-        " If a key was first overridden after the backup was made, it remains unchanged until you choose"
-        " which value to keep."
-        " Run `configdb-sync plan` to see the affected keys. Tokens that were replaced after the backup are"
+        " Keys that were first overridden after the backup keep their current values on the nodes."
+        " Run `configdb-sync plan` to list those keys, and then choose whether to keep or revert them."
+        " Tokens that were replaced after the backup are"
         " valid again."
     )
     show_message(

@@ -100,7 +100,8 @@ def convert(session: Session, *, to_clear: bool) -> None:
     if not to_clear:
         show_message("Names, times, authors, reasons, tenant metadata and status details are never encrypted.")
         show_message(
-            "The old data was not erased from these places. If others have access to them, change the passwords:"
+            "The old data was not erased from the places below."
+            " If other people can read it there, change the passwords that it contains:"
         )
         for remnant in remnants:
             show_message(f"  {remnant}")
@@ -108,7 +109,12 @@ def convert(session: Session, *, to_clear: bool) -> None:
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
 @click.argument("key_id", metavar="ID")
-@click.option("--force", is_flag=True, help="Continue even if a database is missing, empty or not encrypted.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Drop the key even if a database is missing, empty or not encrypted,"
+    " which can mean that the wrong database was checked.",
+)
 @with_session(*STATE_SETTINGS)
 def drop_key(session: Session, *, key_id: str, force: bool) -> None:
     """Move an unused key out of the key file.

@@ -46,8 +46,8 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     _topic_field(
         "--operator-projects",
         "LIST",
-        "With --auth keystone, the projects in which operator roles are accepted, in addition to the service"
-        " user's project. Give project IDs, or names of projects in the service user's domain.",
+        "With --auth keystone, additional projects in which operator roles are valid. They are always valid in the"
+        " service user's project. Give project IDs, or names of projects in the service user's domain.",
     ),
     _topic_file(
         "--policy-file", text="oslo.policy overrides in YAML. `configdb-sync tenant policy` prints the defaults."

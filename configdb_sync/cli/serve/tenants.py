@@ -35,10 +35,12 @@ _option = functools.partial(field_option, TenantServiceOptions)
 @_option("--public-cloud", "NAME", "The clouds.yaml entry used to validate tokens on the public endpoint.")
 @_option("--retention", "DAYS", "How long a deleted tenant can be recovered.", DurationRange(timedelta(days=1)))
 @_option("--listed", "N", "Maximum number of resources listed in the response to a move request.", click.IntRange(0))
-@_option("--drivers", "LIST", "The status drivers to query, in order, or 'none'.")
+@_option("--drivers", "LIST", "The drivers that report each resource's status, in query order, or 'none'.")
 @_option("--max-age", "SECONDS", "How long to cache a status.", DurationRange(timedelta(seconds=1)))
 @file_option("--usage-log", text="Append one JSON line per request to this file, for chargeback.")
-@_option("--rate", "N", "Maximum requests per second for each tenant and process; 0 for no limit.", NON_NEGATIVE)
+@_option(
+    "--rate", "N", "Maximum requests per second from one tenant to each server process; 0 for no limit.", NON_NEGATIVE
+)
 @_option("--admin-rate", "N", "Like --rate, for each user of the admin endpoint.", NON_NEGATIVE)
 @_option(
     "--metrics-tenants",

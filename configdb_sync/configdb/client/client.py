@@ -130,7 +130,8 @@ class ConfigDBClient:
         """
         if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
-                f"cannot delete component {component_id}: {self.base_url} cannot guarantee that the component is empty",
+                f"cannot delete component {component_id}: {self.base_url} cannot guarantee that the component is empty,"
+                " so a data source that another client has just added could be lost",
                 hint="leave the component in place; an empty one is harmless",
             )
         try:

@@ -111,8 +111,8 @@ def check_revertible(request: ConfigDBRequest, connection: Connection, environme
         data_source, ledger = _locate_ledger(connection, environment_id, path)
         if ledger.version and data_source != BOOKKEEPING_DATA_SOURCE:
             raise DataConflictError(
-                "earlier versions of this node's overrides may contain values from earlier rules, so they cannot be"
-                " restored; PUT the keys that you need instead"
+                "earlier versions of this node's overrides cannot be restored, because any values that rules had set"
+                " in them would come back as raw overrides; PUT the keys that you need instead"
             )
 
 

@@ -86,7 +86,8 @@ def _warn_about_files(change: Change, rule_set: RuleSet) -> list[str]:
     """Return a warning for each undone rule that an overrides file now manages and therefore still declares."""
     added_by_id = {rule.id: rule for rule in change.without_takeovers().added}
     return [
-        f"Warning: the file {rule.manager} declares {rule}; change the file before you apply it again."
+        f"Warning: the file {rule.manager} declares {rule}; change the file before you apply it again, or the rule"
+        " will come back."
         for rule in rule_set.rules
         if rule.manager and rule.id in added_by_id and rule.takes_over(added_by_id[rule.id])
     ]

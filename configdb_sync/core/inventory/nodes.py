@@ -252,7 +252,7 @@ class Inventory:
         path = tuple((level, value) for level in level_names if (value := values_by_level.get(level)))
         if not len(path) == len(level_names) == len(values_by_level):
             raise SettingsError(
-                f"the levels of the new node {name!r} cannot be derived from its name",
+                f"the ConfigDB levels of the new node {name!r} cannot be derived from its name",
                 hint=f"give a value for each level: {','.join(map('='.join, addresses.levels))}",
             )
         return path

@@ -42,7 +42,10 @@ def find_wrong_section(facts: OptionFacts, planned: PlannedLines) -> WrongSectio
         return None
     advice = f"set {_format_keys(backends, name)}"
     if section != _DEFAULT:
-        message = f"the section of {key} is not listed in enabled_backends; {advice}, or enable that backend"
+        message = (
+            f"the section of {key} is not listed in enabled_backends, so cinder may ignore it; {advice}, or enable"
+            " that backend"
+        )
         # NetApp's drivers also read the sections of their partners and replicas, which need not be enabled.
         return WrongSection(message, is_ignored=not name.startswith("netapp_"))
     if scope == "both":

@@ -47,7 +47,7 @@ def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rul
         )
         if not has_same_source_and_expiry or not is_json_equal(existing_rule.target, rule.target):
             raise RuleConflictError(
-                f"{existing_rule} differs from the rule for {old_scope}",
+                f"cannot move the rules, because {existing_rule} differs from the rule for {old_scope}",
                 hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
             )
     return list(rules_by_id.values())

@@ -124,7 +124,7 @@ def _find_name_problem(
     resource_type, description = query.resource_type, facts.description
     project, name = OPTION_FILES[resource_type].project, format_option(query)
     if description.is_unknown:
-        message = f"{project} does not list {name}, and may ignore it"
+        message = f"{project} does not list {name} among its options, and may ignore it"
         if description.failed_entry_points:
             message += f" (the options of {format_names(description.failed_entry_points)} could not be loaded)"
         if description.suggestion:

@@ -117,9 +117,9 @@ def set_keys(
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
         if kind == OVERRIDES and len(key) > 1:
             notes.append(
-                f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen at its"
-                " current values, excluding changes made by rules. To change only the nested key, use"
-                " `configdb-sync override set KEY=VALUE --node NODE`."
+                f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen: it is"
+                " copied into the raw override, and no longer follows changes in Fuel. Values from rules are not"
+                " copied. To change only the nested key, use `configdb-sync override set KEY=VALUE --node NODE`."
             )
         for levels in level_paths:
             address = documents.locate(levels, source)
@@ -285,7 +285,7 @@ def _check_nothing_is_dropped(node_data: Iterable[NodeData], address: DocumentAd
         if is_below and key[0] in data.values.get(address.data_source, {}):
             raise SettingsError(
                 f"a raw override of {format_key(key)} at {address.level_text} would remove the rest of"
-                f" {format_key(key[:1])} from the nodes",
+                f" {format_key(key[:1])} from the nodes, because ConfigDB replaces entire top-level keys",
                 hint="give the whole top-level key, or use `configdb-sync override set KEY=VALUE --all`",
             )
 

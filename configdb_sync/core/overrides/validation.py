@@ -357,8 +357,9 @@ def _check_options_are_single_lines(rule: Rule) -> None:
         if get_option_title(path) and (leaf is None or isinstance(leaf, list) or "\n" in str(leaf).strip()):
             raise TypeMismatchError(
                 f"the value of {format_key(path)} must be one line of text",
-                hint="write a list as a,b. To write one line per item, use `change_type`. The deploy command"
-                " rejects such a list if the node's Puppet cannot write several lines",
+                hint="for a comma-separated option, write KEY=a,b. For an option that is repeated on several lines,"
+                " write KEY='[a, b]' and use `change_type`; deploying it requires a Puppet module that supports"
+                " repeated options",
             )
 
 
@@ -480,7 +481,10 @@ def _explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> 
         return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
     if type_name == "string" and isinstance(value, list):
         # Fuel keeps some lists in one string.
-        return f"write the items without brackets, as in {key_text}=a,b; to make it a list, use `change_type`"
+        return (
+            f"write the items without brackets, as in {key_text}=a,b; to replace the string with a real list, keep the"
+            " brackets and use `change_type`"
+        )
     if type_name == "mapping":
         return (
             f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"

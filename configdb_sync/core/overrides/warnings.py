@@ -44,7 +44,7 @@ CHANGED_LIST_HINT = (
     "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
     " new value or reason"
 )
-_GLOBALS_HINT = "on a master, the deploy command runs it"
+_GLOBALS_HINT = "the deploy command runs this task when you use it on the Fuel master"
 
 
 class WarningKind(StrEnum):
@@ -142,9 +142,10 @@ def find_blocked_change_warnings(rendering: Rendering) -> Iterator[OverrideWarni
         yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
     for address in rendering.unstoppable:
         message = (
-            f"the raw override of {format_key([address.key])} {address.location} contains the failed value and cannot"
-            " be blocked, so Fuel's next deployment would use that value. Remove the raw override with"
-            " `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the environment level)"
+            f"the raw override of {format_key([address.key])} {address.location} contains a value that failed in a"
+            " deployment. This override cannot be blocked, so Fuel's next deployment would use that value. Remove the"
+            " raw override with `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the"
+            " environment level)"
         )
         yield OverrideWarning(WarningKind.FAILED, (address.key,), message, address.levels, address.data_source)
 
@@ -168,8 +169,8 @@ def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarni
         sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
         message = (
             f"from Fuel 9.2 on, Fuel tasks do not write new service options while {format_key(key)} is set (in"
-            f" {format_names(sources)}), because this key does not contain Puppet resources. Only the deploy command"
-            " writes the options"
+            f" {format_names(sources)}), because they expect this key to contain Puppet resources. The deploy command"
+            " still writes the options"
         )
         yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
 
@@ -221,7 +222,8 @@ def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterato
         if key := next((path for path, _ in parameters if path[-1] == "notify"), None):
             message = (
                 f"from Fuel 9.2 on, Fuel tasks may fail to write new service options while {format_key(key)} is set"
-                f" (in {source}). The deploy command writes the options and does not need the notify parameter"
+                f" (in {source}). You can remove the notify parameter, because the deploy command restarts the"
+                " services itself"
             )
             yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
 

@@ -123,7 +123,7 @@ def _look_up_on_nodes(
 
 
 def _mention_unknown_variables(lookup: LookupResult, masked_names: Iterable[str]) -> LookupResult:
-    clauses = [f"the variable {name} is unknown, and is treated as empty" for name in masked_names]
+    clauses = [(f"the Hiera variable {name} is unknown, and is treated as empty") for name in masked_names]
     return replace(lookup, unevaluated=(*lookup.unevaluated, *clauses))
 
 

@@ -61,7 +61,10 @@ def add_option_facts(
         texts = format_option_texts(lookup.value)
         if all(other.value is ABSENT or format_option_texts(other.value) == texts for other in known_facts.values()):
             return lookup
-        notes.append("This is the value on the node. Hiera has a different value; use `--merge deep` to see it.")
+        notes.append(
+            "This is the value in the service's configuration on the node. Hiera has a different value; use"
+            " `--merge deep` to see it."
+        )
     if other_ids := [other_id for other_id, other in known_facts.items() if other.value != facts.value]:
         raise SettingsError(
             f"nodes {node_id} and {other_ids[0]} have different values for {format_key(key)}", hint="select one node"

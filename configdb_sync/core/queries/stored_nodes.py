@@ -172,7 +172,8 @@ class StoredNodes:
                 comparison.convert_to_fuel9_layout(env_documents[1]),
             )
             notes.append(
-                "The layouts differ, so Fuel 10's data sources 'cluster' and 'node' are merged and shown as 'astute'."
+                "Fuel 9 and 10 use different files. For this comparison, Fuel 10's data sources 'cluster' and 'node'"
+                " are merged and shown as 'astute'."
             )
         key_differences = tuple(
             tuple(_mask_difference(difference, masker) for difference in pair)

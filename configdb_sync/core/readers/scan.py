@@ -93,7 +93,7 @@ class _TaskScanner:
                 if HIERA_MENTION.search(text):
                     yield f"the script {escape_name(path)} may call Hiera"
                 elif _SOURCE_COMMAND.search(text):
-                    yield f"the script {escape_name(path)} sources another one, which may call Hiera"
+                    yield (f"the script {escape_name(path)} sources another script, which may call Hiera")
             except UnreadableFileError as error:
                 yield str(error)
 

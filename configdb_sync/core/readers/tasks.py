@@ -106,7 +106,10 @@ def describe_old_style_tasks(files: ManifestFiles, locations: ManifestLocations)
         except (UnreadableFileError, ValueError):
             has_tasks = True
         if has_tasks:
-            yield f"{escape_name(path)} has old-style tasks, which may run if that plugin is enabled"
+            yield (
+                f"{escape_name(path)} has old-style tasks, which are not scanned and may read any key if their plugin"
+                " is enabled"
+            )
 
 
 def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int) -> Iterator[str]:

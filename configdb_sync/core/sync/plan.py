@@ -293,7 +293,7 @@ def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]
     """
     if plan.digest != digest:
         raise PlanChangedError(
-            f"the plan no longer has the digest {digest[:40]}; nothing was changed",
+            f"the plan has changed, and no longer has the digest {digest[:40]}; nothing was changed",
             hint=f"review the new plan with `configdb-sync plan`; its digest is {plan.digest}",
         )
     approved_documents = frozenset((change.node, change.data_source) for change in approved_changes)

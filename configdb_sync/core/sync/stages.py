@@ -222,13 +222,16 @@ def _suggest_resolution(report: Report) -> str:
     steps = []
     if report.unsafe_digest:
         steps.append(
-            "ConfigDB keeps the old version of files that lost most of their keys: upload the new version with"
-            f" `configdb-sync approve {report.unsafe_digest}` and `{sync_command}`"
+            "files that lost most of their keys were not uploaded to ConfigDB: if the loss is intended, upload them"
+            f" with `configdb-sync approve {report.unsafe_digest}` and `{sync_command}`"
         )
     hints = sorted({str(problem.hint) for problem in report.problems if isinstance(problem, UnknownOriginError)})
     if hints:
         advice = hints[0] if len(hints) == 1 else f"see `configdb-sync plan --env {report.environment}`"
-        steps.append(f"the value of a removed override was left in a file: unless a task replaces it, {advice}")
+        steps.append(
+            "the value of a removed override was left in a file: if the value is still there after this deployment,"
+            f" {advice}"
+        )
     return "; ".join(steps)
 
 

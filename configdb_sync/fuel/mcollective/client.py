@@ -442,8 +442,8 @@ def _build_aborted_call_error(error: BrokerLostError, pending_ids: list[str], lo
     node_count = len(pending_ids)
     connections_phrase = f"{lost_connections} connections" if lost_connections > 1 else "the connection"
     message = (
-        f"{error.message}; gave up after losing {connections_phrase},"
-        f" with no reply from {node_count} nodes: {listed_ids}"
+        f"{error.message}; gave up after losing {connections_phrase} to the broker, with no reply from {node_count}"
+        f" nodes: {listed_ids}"
     )
     return BrokerLostError(
         message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent

@@ -74,7 +74,7 @@ class FrameSplitter:
         blank_line = _HEAD_END_PATTERN.search(self._buffer, search_offset)
         nul_offset = self._buffer.find(b"\0", search_offset, blank_line.start() if blank_line else len(self._buffer))
         if nul_offset >= 0:
-            raise FrameError(f"a STOMP frame that ends within its headers, after {nul_offset} bytes")
+            raise FrameError(f"a STOMP frame that is cut off in the middle of its headers, after {nul_offset} bytes")
         if blank_line is None:
             if len(self._buffer) > MAX_HEAD_BYTES:
                 raise FrameError(f"STOMP headers of more than {MAX_HEAD_BYTES} bytes")

@@ -226,7 +226,8 @@ class NailgunClient:
             raise NailgunResponseError(f"GET {self._url}/api/nodes returned 404", hint=_ADDRESS_HINT)
         if other_ids := sorted(listed_ids.difference(node_ids)):
             raise NailgunResponseError(
-                f"Nailgun's responses disagree about whether environment {env} has node {format_names(other_ids)}",
+                f"Nailgun's responses disagree: one lists node {format_names(other_ids)} in environment {env}, and"
+                " another does not",
                 hint=StaleResponseError.hint,
             )
 
@@ -482,7 +483,8 @@ class NailgunClient:
         version = self.get_version()
         if noop and not version.supports_run_options:
             raise RunRefusedError(
-                f"Fuel {version.release} is not known to support noop runs, and might really run the tasks",
+                f"Fuel {version.release} is not known to support noop runs, and might apply the tasks instead of"
+                " simulating them",
                 hint="`noop` requires Fuel 9.1 to 11",
             )
         query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")

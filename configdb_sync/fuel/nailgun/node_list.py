@@ -119,7 +119,8 @@ class NailgunNodeList:
         if node_ids != (uid,):
             raise NodeError(
                 f"{environment_label} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
-                hint="the node was not changed; check whether these files belong to a node that was replaced",
+                hint="the node was not changed; check whether its Hiera files are left over from a node that was"
+                " replaced",
             )
 
     def check_roles(self, uid: str, claimed_roles: Sequence[str], denied_roles: Collection[str] = ()) -> RoleCheck:

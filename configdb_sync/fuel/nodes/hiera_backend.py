@@ -142,7 +142,7 @@ def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalR
     if environment is None:
         return NodeError(
             f"the Hiera backend is installed ({', '.join(paths)}), but the node's environment is unknown",
-            hint=f'select the node explicitly with `node="{node_id}"`',
+            hint=f'to remove the backend anyway, select the node with `node="{node_id}"`',
             node=node_id,
         )
     if request.explicit_nodes:

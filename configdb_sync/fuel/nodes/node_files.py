@@ -197,7 +197,10 @@ def check_path(path: str) -> None:
 def check_removable(file: NodeFile) -> None:
     """Raise ``NodeFileError`` if ``file`` is reached through a symlink."""
     if file.target != f"{HIERA_DIR}/{file.path}":
-        raise NodeFileError(f"the path resolves to {file.target}; only files that configdb-sync created can be removed")
+        raise NodeFileError(
+            f"the path resolves to {file.target} through a symlink, which configdb-sync did not create; only files"
+            " that configdb-sync created can be removed"
+        )
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
@@ -280,8 +283,8 @@ def build_already_exists_error() -> FileChangedError:
 def build_hard_link_error(link_count: int) -> NodeFileError:
     """Return the error for a file with several hard links."""
     return NodeFileError(
-        f"the file has {link_count} hard links, and replacing it would break them",
-        hint="break the link yourself: copy the file, then move the copy over it",
+        f"the file has {link_count} hard links, and replacing it would leave the other links with the old content",
+        hint="if that is acceptable, copy the file, then move the copy over the original",
     )
 
 

@@ -57,7 +57,7 @@ class WritablePaths:
     def build_error(self, target: str) -> NodeFileError:
         """Return the error for a file that may not be written."""
         return NodeFileError(
-            f"the path resolves to {escape_name(target)}, which may not be written",
+            f"the path resolves to {escape_name(target)}, which is not an allowed location",
             hint=f"the 'writable' setting allows {', '.join(self.setting)}",
         )
 

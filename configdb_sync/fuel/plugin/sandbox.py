@@ -57,7 +57,8 @@ def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/
     for needed_path, mode in modes.items():
         if not _has_permission(needed_path.stat(), mode):
             raise SettingsError(
-                f"{problem}, because it runs as root but cannot bypass file permissions",
+                f"{problem}, because permission is denied. The service runs as root, but systemd drops its"
+                " capabilities, so it cannot bypass file permissions",
                 hint=f"give the root user or the root group access to {needed_path}",
             )
 
@@ -80,7 +81,9 @@ def check_address(setting: str, address: ListenAddress, running_pid: int | None)
     a restart releases them.
     """
     if address.port in _PRIVILEGED_PORTS:
-        raise SettingsError(f"{setting}: the service may not use port {address.port}", hint="use a port above 1023")
+        raise SettingsError(
+            f"{setting}: the service is not allowed to use port {address.port}", hint="use a port above 1023"
+        )
     own_ports = set()
     if running_pid is not None:
         with suppress(psutil.Error):

@@ -37,8 +37,10 @@ T = TypeVar("T")
 _LOG = logging.getLogger(__name__)
 _CREDENTIALS_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
 _AUTH_URL_HINT = "check OS_AUTH_URL; it should look like http://<master>:5000/v3 or https://<master>:8443/keystone/v3"
-_DOMAIN_HINT = f"on a Fuel master, set the domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
-_CLIENT_HINT = f"unless you have configured credentials, they are read from {clouds.FUEL_CLIENT_FILE}"
+_DOMAIN_HINT = (
+    f"on a Fuel master, set the plugin's 'Keystone domain' field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
+)
+_CLIENT_HINT = f"by default, the credentials are read from {clouds.FUEL_CLIENT_FILE}"
 _DEFAULT_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
 _SCOPE_OPTIONS = frozenset({"project_id", "project_name", "tenant_id"})
 _VERSION_SUFFIX = re.compile(r"/v\d+(\.\d+)?\Z")
@@ -357,7 +359,10 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
     message, hint = f"Keystone {url} cannot be used: {type(error).__name__}", "check OS_AUTH_URL"
     if isinstance(error, exceptions.DiscoveryFailure):
         message = f"Keystone {url} offers no version of the API that supports these credentials"
-        hint = "check OS_AUTH_URL; with v2.0, the only domain variables allowed are OS_DEFAULT_DOMAIN_*"
+        hint = (
+            "check OS_AUTH_URL; Keystone v2.0 has no domains, so to use it, unset all domain variables except"
+            " OS_DEFAULT_DOMAIN_*"
+        )
     elif isinstance(original_error := getattr(error, "original", None), UnsafeRedirectError):
         message, hint = f"Keystone {url}: {original_error}", "use Keystone's direct https URL"
     elif _is_non_keystone_response(error):

@@ -40,11 +40,11 @@ _VALID_PLACEHOLDER = re.compile(rf"%\((?:{'|'.join(_ATTRIBUTES)})\)s|%%")
 _MAX_DEPTH = 50
 """The maximum number of parentheses or references in a policy rule, because oslo.policy evaluates them recursively."""
 _READ_ONLY_REASON = (
-    "tenants are read-only in both services, because writing an override gives root access to the nodes;"
-    " remove the reference, and have an operator make changes for tenants"
+    "tenants are read-only in both ConfigDB and the tenant service, because writing an override gives root access"
+    f" to the nodes. Remove 'rule:{OWN_TENANT_RULE}', and have an operator make changes for tenants"
 )
 _PUBLIC_ENDPOINT_ADVICE = (
-    "remove the reference: a tenant's users read their data on the public endpoint of the tenant service"
+    f"remove 'rule:{OWN_TENANT_RULE}'. Tenants can read their data on the public endpoint of the tenant service instead"
 )
 
 _Problem = tuple[int, str]
@@ -207,7 +207,9 @@ def _iter_ineffective_rules(
                     f"{attribute!r} has no effect in rule {name!r}, because it is not a caller attribute; {advice}",
                 )
     for line_number, name in _iter_rules_that_admit_tenants(TENANTLESS_RULES, checks_by_rule, line_numbers):
-        reason = f"the rule's URLs do not contain a tenant ID; {_PUBLIC_ENDPOINT_ADVICE}"
+        reason = (
+            f"the URLs that it protects contain no tenant ID to compare with the caller's; {_PUBLIC_ENDPOINT_ADVICE}"
+        )
         yield line_number, f"{OWN_TENANT_RULE!r} has no effect in rule {name!r}, because {reason}"
 
 

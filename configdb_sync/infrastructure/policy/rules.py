@@ -63,7 +63,7 @@ _ROUTE_RULES = (
     (
         "admin:get_values",
         _OPERATOR,
-        "Read the values of a data source, including passwords. This rule also covers node status and search.",
+        "Read the values of a data source, including passwords. Also read node status, and search.",
     ),
     (
         "admin:get_status",
@@ -75,7 +75,7 @@ _ROUTE_RULES = (
     ("admin:recover_tenant", _OPERATOR, "Recover a tenant that is marked for deletion."),
     ("admin:override", _OPERATOR, "Override the values of a data source."),
     ("admin:get_move", _OPERATOR, "Preview a move."),
-    ("admin:move", _OPERATOR, "Move a data source, an environment, or everything a tenant owns."),
+    ("admin:move", _OPERATOR, "Move a data source, an environment, or everything a tenant owns to another tenant."),
     ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all tenants."),
     ("admin:metrics", f"{_OPERATOR} or rule:monitor", "Read the metrics, which contain tenant IDs."),
     ("public:get", _OWN_TENANT, "Read a tenant, its environments and its data sources."),
@@ -100,8 +100,8 @@ _ROUTE_RULES = (
     (
         ConfigDBRule.BOOKKEEPING,
         _READER,
-        "Access the 'bookkeeping' data source, which holds the sync records and every tenant's override rules."
-        " A request must pass both this rule and the usual rule for its URL.",
+        "Access the 'bookkeeping' data source, which holds the sync records and every tenant's override rules. This"
+        f" is an additional check: to read those values, for example, a caller must also pass '{ConfigDBRule.GET}'.",
     ),
     (
         ConfigDBRule.CHANGE_DOCUMENT,
@@ -129,9 +129,9 @@ def build_default_rules(admin_role: str = "admin", read_role: str | None = None)
         (
             "operator_project",
             "is_operator_project:True",
-            "The token is scoped to the service's own project or one of --operator-projects, or it comes from one of"
-            " the service's token files. Combine every role check with this rule. Otherwise, a user who has the role"
-            " on a tenant's project also passes the check.",
+            "A caller whose token comes from one of the service's token files, or is scoped to the service's own"
+            " project or one of --operator-projects. Add this rule to every role check, as in 'rule:operator_project"
+            " and role:admin'. By itself, 'role:admin' also matches the admin of a tenant's project.",
         ),
         (OPERATOR_RULE, _build_role_check(admin_role), "An operator of all tenants (--admin-role, --write-role)."),
         (
@@ -148,10 +148,10 @@ def build_default_rules(admin_role: str = "admin", read_role: str | None = None)
         (
             OWN_TENANT_RULE,
             "True:%(own)s",
-            "A caller with the tenant's own token, or with a Keystone token for the tenant's project."
-            " The project is set by the tenant's project_id metadata, and defaults to the tenant ID."
-            " Tenants are read-only, so the configdb"
-            " rules and the rules for write operations must not refer to this rule.",
+            "A caller with the tenant's own token, or with a Keystone token for the tenant's project. The project"
+            " is set by the tenant's project_id metadata, and defaults to the tenant ID. Tenants are read-only, and"
+            f" cannot use the ConfigDB API, so do not use 'rule:{OWN_TENANT_RULE}' in a rule for a write operation"
+            " or in a 'configdb:' rule.",
         ),
     )
     return [DefaultRule(str(name), check, description) for name, check, description in (*base_rules, *_ROUTE_RULES)]

@@ -63,7 +63,9 @@ def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tu
         if database.is_postgresql:
             return tuple(_erase_in_postgresql(database, tables, clock))
         if not _try_erase_in_sqlite(database):
-            raise _build_error(database, "active readers keep them in the write-ahead log")
+            raise _build_error(
+                database, "the write-ahead log cannot be cleared while other clients are reading the database"
+            )
     except DBAPIError as error:
         raise _build_error(database, "the database is locked, full or unavailable") from error
     return ()
@@ -158,7 +160,9 @@ def _wait_for_older_readers(database: Database, clock: Clock) -> None:
     deadline = clock.monotonic() + _READER_TIMEOUT_SECONDS
     while database.read(lambda connection: connection.scalar(_SELECT_HAS_OLDER_READERS, parameters)):
         if clock.monotonic() >= deadline:
-            raise _build_error(database, "an older transaction, a standby or a replication slot still needs them")
+            raise _build_error(
+                database, "an older transaction, a standby or a replication slot still needs the old rows"
+            )
         clock.sleep(_POLL_SECONDS)
 
 

@@ -205,7 +205,7 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
     if not replace and (existing_names := _list_files_with_data(state_files)):
         raise StateError(
             f"the state directory already contains {', '.join(existing_names)}; nothing was changed",
-            hint="pass `replace=True` to overwrite the data; back it up first unless it is damaged",
+            hint="pass `replace=True` to overwrite the data; if the existing data is still readable, back it up first",
         )
     remove_abandoned_directories(directory)
     try:
@@ -250,7 +250,8 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
             continue
         if name not in files.databases:
             raise StateError(
-                f"the backup contains {name}, but the settings place that database at {files.external_databases[name]}",
+                f"the backup contains {name}, but it can only be restored to a local file, and the settings place"
+                f" that database at {files.external_databases[name]}",
                 hint="unset that database's URL and restore again, or copy the data with the database's own tools",
             )
         url = files.build_url(staged_paths[name])

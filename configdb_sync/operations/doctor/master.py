@@ -33,7 +33,7 @@ def check_state_directory(state: StateDirectory) -> str:
         raise StateError(
             f"an interrupted command left {', '.join(map(str, abandoned_paths))}, which may contain passwords in clear"
             " text",
-            hint="repeat that backup, restore or dump, or delete the directory",
+            hint="delete the directory, or repeat the interrupted backup, restore or dump, which also deletes it",
         )
     if kept_names := [path.name for path in state.list_kept_directories()]:
         return (

@@ -116,7 +116,7 @@ def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Findi
     remedy = (
         "run `configdb-sync node forget`"
         if can_forget
-        else "configure access to Nailgun so that the node can be forgotten"
+        else "configure access to Nailgun so that configdb-sync can confirm the removal"
     )
     text = f"was synced before but was not found. Check that the node is running. If it was removed, {remedy}"
     return [Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id) for node_id in plan.missing_ids]

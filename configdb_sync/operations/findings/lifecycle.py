@@ -199,7 +199,9 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
     if text is None:
         store.resolve(environment_id, lambda finding: finding.kind is FindingKind.STAGE_MISSED)
         return
-    advice = "press Deploy Changes again to resolve this finding, and then run `configdb-sync deploy`"
+    advice = (
+        "press Deploy Changes again so that Fuel runs all of the plugin's stages, and then run `configdb-sync deploy`"
+    )
     store.save(
         environment_id, [Finding(environment_id, FindingKind.STAGE_MISSED, f"{text}; {advice}")], lambda _: False
     )

@@ -142,7 +142,8 @@ def require_api_url(settings: Settings, master: Master) -> str:
     if url is None:
         raise SettingsError(
             "the API needs Keystone authentication and a fixed HTTPS address that other machines can reach",
-            hint="do not use a loopback address or port 0; remove any services.configdb section from the settings file",
+            hint="do not use a loopback address or port 0; if the settings file has a services.configdb section,"
+            " remove it so that it cannot override this command",
         )
     return url
 

@@ -81,8 +81,8 @@ def build_export(
         if not environments:
             raise SettingsError(
                 f"environment {environment_id} has no status",
-                hint="it has not been synced, was forgotten, or its tenant is marked for deletion;"
-                " run `configdb-sync status` to list the other environments",
+                hint="the environment was never synced, its records were deleted, or its tenant is marked for"
+                " deletion; run `configdb-sync status` to list the other environments",
             )
     return StatusExport(
         environments, render_single_file(reader, environments, history.clock.now()) if with_html else None

@@ -28,8 +28,12 @@ GAUGES = {
     "last_run_success": "Whether the last finished run succeeded",
     "last_run_nodes_failed": "Nodes that failed in the last finished run",
     "watch_timestamp_seconds": "End time of the last watch cycle",
-    "watch_complete_timestamp_seconds": "End time of the last watch cycle that produced a plan",
-    "watch_success": "1 if the last watch cycle checked the environment or was skipped during a sync, otherwise 0",
+    "watch_complete_timestamp_seconds": (
+        "End time of the last watch cycle that completed its comparison of the nodes with ConfigDB"
+    ),
+    "watch_success": (
+        "Whether the last watch cycle succeeded. A cycle that is skipped because a sync is running counts as a success"
+    ),
     "findings": "Open findings",
     "failed_value_info": "One series (always 1) for each override value that failed and is blocked on a node",
     "nodes": "Nodes in the environment",
@@ -43,8 +47,10 @@ GAUGES = {
     "keys_synced": "Overridden keys that are synced but may not be deployed yet, counted per node",
     "deployment_known": "Whether the deployment state of the overridden keys is known",
     "keys_deployed": "Overridden keys that were deployed after their sync, counted per node",
-    "keys_undeployed": "Synced keys that are waiting for a deployment, counted per node",
-    "removals_undeployed": "Undeployed keys whose override was removed or has expired, counted per node",
+    "keys_undeployed": "Synced keys that are known to need a deployment, counted per node",
+    "removals_undeployed": (
+        "Keys that need a deployment because their override was removed or has expired, counted per node"
+    ),
 }
 """The help text of each gauge, by name without the prefix ``configdb_sync_``."""
 _EXTRA_LABELS = {"findings": ("kind",), "failed_value_info": ("key", "details")}

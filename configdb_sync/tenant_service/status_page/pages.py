@@ -110,7 +110,11 @@ def _check_loopback_host(environ: Environ) -> None:
     match = _HOST.fullmatch(str(environ.get("HTTP_HOST", "")))
     host = "" if match is None else match["name"].strip("[]").lower()
     if not (is_loopback_host(host) or host.endswith(".localhost")):
-        raise http_error(403, "sign-in is disabled, so the pages are only served at localhost or a loopback address")
+        raise http_error(
+            403,
+            "this service runs without authentication, so for safety its pages are only served at localhost or a"
+            " loopback address",
+        )
 
 
 def enable_navigation(context: ServiceContext, environ: WSGIEnvironment, match: Match) -> None:

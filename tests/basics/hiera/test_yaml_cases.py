@@ -153,7 +153,10 @@ def test_y14_keys_that_collide_in_json_are_rejected() -> None:
     "text", ["1: a\n<<: {'1': b}\n", "a: {1: a, <<: {'1': b}}\n", "a: &x {1: a, <<: {'1': b}}\nb: *x\n"]
 )
 def test_y14_a_collision_through_a_merge_gets_the_same_explanation(text: str) -> None:
-    assert "with a different type, and JSON cannot distinguish them" in read_expecting_error(text).message
+    assert (
+        "with a different type (such as 1 and '1'), and JSON cannot distinguish them"
+        in read_expecting_error(text).message
+    )
 
 
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])

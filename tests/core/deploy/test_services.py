@@ -27,7 +27,7 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
         "before the deployment: nova-compute",
         "on node 2",
         "history undo",
-        "--allow-stop and add --retry",
+        "--retry, and list the service in --allow-stop",
     ):
         assert text in result.out
     assert result.out.endswith(
@@ -151,7 +151,10 @@ def test_resource_that_is_no_option_is_never_removed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("configuration.package.htop.ensure", "present", node=2)
     fuel.deploy()
     fuel.env.overrides.unset("configuration.package.htop.ensure", node=2)
-    assert fuel.deploy().notes == ("package[htop] is no longer overridden, but was left unchanged (node 2)",)
+    assert fuel.deploy().notes == (
+        "package[htop] is no longer overridden, but was left unchanged, because a rollout can only remove options"
+        " in configuration files (node 2)",
+    )
     assert "puppet" not in {script for script, _ in fuel.bus.calls}
 
 
@@ -215,4 +218,5 @@ def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missin
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.engine.failing.add(("2", "logging"))
     text = fuel.cloud.cli("deploy", "--yes").out
-    assert f"Fuel's value may be missing until the node is deployed: nova.conf:{MANAGED_OPTION} (node 2)" in text
+    warning = "May be missing from the configuration file until the node is deployed"
+    assert f"{warning}: nova.conf:{MANAGED_OPTION} (node 2)" in text

@@ -185,7 +185,9 @@ class TestWithStages:
         path.write_text("version: 1\nname: git\noverrides:\n- {key: debug, value: true, all: true}\n")
         for arguments in (("set", "workers=7", "--all"), ("set", "workers=8", "--all", "--sync"), ("apply", path)):
             result = fuel.cloud.cli("override", *arguments)
-            assert (result.out + result.err).count("Fuel's next deployment will apply this change without checks") == 1
+            assert (result.out + result.err).count(
+                "Fuel's next deployment will apply this change without health checks"
+            ) == 1
 
     def test_change_is_announced_once_without_its_value_and_without_a_wait(self, fuel: FuelCloud) -> None:
         change = fuel.env.overrides.set(self.KEY, Secret("Tr0ub4dor-and-more"), role="compute").change

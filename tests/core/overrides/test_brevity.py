@@ -33,8 +33,8 @@ def test_one_cause_is_one_problem(large_cloud: Cloud) -> None:
     assert (first_line.endswith("; 1 problem"), len(lines)) == (True, 5)
     assert "(12), 24 files, for example" in lines[2]
     for option in ("--stage main", "--format markdown"):
-        assert run(large_cloud, f"{command} {option}").count("may not be written") == 1
-    assert run(large_cloud, f"{command} --format json").count("may not be written") == 24
+        assert run(large_cloud, f"{command} {option}").count("is not an allowed location") == 1
+    assert run(large_cloud, f"{command} --format json").count("is not an allowed location") == 24
     assert "1 problem," in run(large_cloud, "history list --format json")
 
 

@@ -227,7 +227,7 @@ def test_unknown_origin_is_asked_about_only_before_the_value_changes(
     cloud.env.overrides.set(KEY, "ours", node=2)
     cloud.sync()
     cloud.load_and_dump(2)
-    assert f"cannot tell whether Fuel has also set the overridden values of {KEY}" in str(cloud.sync(stage=Stage.MAIN))
+    assert f"cannot tell whether Fuel now sets {KEY} to the same values" in str(cloud.sync(stage=Stage.MAIN))
     if loses_records:
         cloud.close()
         shutil.rmtree(cloud.command_line.state)
@@ -248,7 +248,7 @@ def test_accepted_file_keeps_the_value_that_fuel_took_over_while_the_records_wer
     cloud.close()
     shutil.rmtree(cloud.command_line.state)
     cloud.rewrite(2, nova={"db_password": "ours", "port": 2})
-    assert f"cannot tell whether Fuel has also set the overridden values of {KEY}" in str(cloud.sync())
+    assert f"cannot tell whether Fuel now sets {KEY} to the same values" in str(cloud.sync())
     cloud.sync(accept="node")
     cloud.env.overrides.unset(KEY, node=2)
     cloud.sync()

@@ -102,7 +102,7 @@ def test_no_write_of_another_tool_drops_the_value_of_a_rule(cloud: Cloud) -> Non
     for operation, path in (("delete", ["nova"]), ("set", ["nova", "port", 2]), ("get", ["nova"])):
         with pytest.raises(ConflictError):
             cloud.call_api("PUT", 2, f"overrides/keys/{operation}", [path])
-    with pytest.raises(ConflictError, match="earlier rules"):
+    with pytest.raises(ConflictError, match="come back as raw overrides"):
         cloud.call_api("POST", 2, "overrides/history/1/revert")
     assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"]}
 

@@ -241,7 +241,7 @@ def test_diff_of_fuel9_and_fuel10_ignores_which_base_file_has_a_key(synced_cli: 
     result = synced_cli("diff", "--env", "5,6", "-f", "json")
     keys = {difference["key"][0] for difference in result.json["differences"] if difference["data_source"] != "globals"}
     assert keys == {"uid", "fqdn", "deployment_id", "roles"}
-    assert "layouts differ" in result.err
+    assert "use different files" in result.err
     assert synced_cli("diff", "--env", "5,6", "--key", "list", "--exit-code").code == ExitCode.OK
 
 
@@ -271,7 +271,7 @@ def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(synced_cli: 
     result = synced_cli("config", "override", "--node", 1, "--set", "nova.debug=true")
     assert "Blocked rule: nova.workers" in result.out
     assert "nova.workers: 8 -> 4" in result.out
-    assert "excluding changes made by rules" in result.err
+    assert "Values from rules are not copied" in result.err
 
 
 @pytest.mark.slow

@@ -114,7 +114,7 @@ def test_unresolved_level_is_named_if_one_of_its_files_has_the_key(site: Site, l
     site.deploy([level, "astute"], {file: {"workers": 9}})
     for options in ((), ("--from", site.root)):
         assert (
-            f"{level} in hiera.yaml has an unknown variable, and may refer to {file}.yaml"
+            f"{level} in hiera.yaml has an unknown variable, so it is unclear whether Puppet reads {file}.yaml"
             in site.look_up("workers", *options)[1]
         )
         assert site.look_up("other", *options) == (1, "")

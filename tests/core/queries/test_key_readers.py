@@ -79,7 +79,7 @@ def test_readers_are_named_with_their_lookup_types(
     assert all(part in text for part in ("may read it by deep merge: compute", "by first match: logging"))
     assert "globals task" not in text
     text = cli("lookup", "unread", "--explain", *options, "--manifests", modules).out
-    assert all(part in text for part in ("None of the node's tasks", "Not scanned: logging"))
+    assert all(part in text for part in ("No task that reads the key", "Not scanned: logging"))
 
 
 @pytest.mark.parametrize(

@@ -299,5 +299,5 @@ def test_named_node_of_another_directory_is_not_taken_for_gone(
     cli.pop_writes()
     result = cli("node", "forget", 9, "--env", 5, "--delete")
     assert result.code == ExitCode.USAGE
-    assert "not enough to confirm" in result.err
+    assert "may still exist elsewhere" in result.err
     assert cli.pop_writes() == []

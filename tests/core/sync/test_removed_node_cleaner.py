@@ -55,7 +55,7 @@ def test_removed_node_is_forgotten(master: Master) -> None:
     ("existing_nodes", "message"),
     [
         (ExistingNodes([Node("1")]), "still exists"),
-        (ExistingNodes([], source="directory:/other", is_partial=True), "not enough to confirm"),
+        (ExistingNodes([], source="directory:/other", is_partial=True), "may still exist elsewhere"),
     ],
 )
 def test_node_that_may_exist_is_not_forgotten(master: Master, existing_nodes: ExistingNodes, message: str) -> None:

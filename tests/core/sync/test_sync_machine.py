@@ -342,7 +342,7 @@ class SyncMachine(RuleBasedStateMachine):
 
         The sync succeeds while that override is in force, and announces that it will ask when the override ends.
         """
-        if "cannot tell whether Fuel has also set" in self.sync("--format", "json", env=env).out:
+        if "cannot tell whether Fuel now sets" in self.sync("--format", "json", env=env).out:
             assert self.sync("--accept-configdb", env=env).code == ExitCode.OK
 
     def resolve_ambiguity(self, env: int, side: str) -> None:

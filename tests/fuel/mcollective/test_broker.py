@@ -408,7 +408,7 @@ def test_error_frame_aborts_the_call_with_a_sanitized_message() -> None:
     ):
         call_nodes(rpc, "1", "2")
     assert "internal_error: no exchange 'x' ***\\x1b[0m" in str(error.value)
-    assert "after losing 2 connections, with no reply from 2 nodes: 1, 2" in str(error.value)
+    assert "after losing 2 connections to the broker, with no reply from 2 nodes: 1, 2" in str(error.value)
     assert PSK not in repr(error.value)
 
 

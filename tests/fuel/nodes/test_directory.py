@@ -165,11 +165,11 @@ def test_only_writable_paths_are_written(tmp_path: Path) -> None:
     before = snapshot_tree(tmp_path)
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(
-            NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be written"
+            NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which is not an allowed location"
         ):
             nodes.write("46", path, NEW_CONTENT, files[path])
     for path in ("directory/new.yaml", "directory/deep/new.yaml"):
-        with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which may not be written"):
+        with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which is not an allowed location"):
             nodes.write("46", path, NEW_CONTENT, None)
     other_environment = DirectoryNodes(tmp_path, env=17)
     with pytest.raises(
@@ -177,7 +177,7 @@ def test_only_writable_paths_are_written(tmp_path: Path) -> None:
         match=r"'writable' setting allows /etc/hiera, /etc/astute\.yaml, /etc/fuel/cluster/17, /etc/<role>\.yaml",
     ):
         other_environment.write("46", "astute.yaml", NEW_CONTENT, files["astute.yaml"])
-    with pytest.raises(NodeFileError, match="which may not be written"):
+    with pytest.raises(NodeFileError, match="which is not an allowed location"):
         DirectoryNodes(tmp_path, env=None).write("46", "astute.yaml", NEW_CONTENT, files["astute.yaml"])
     assert snapshot_tree(tmp_path) == before
     DirectoryNodes(tmp_path, env=16, writable=["/etc/shadow/"]).write(

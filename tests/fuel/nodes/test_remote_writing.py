@@ -218,13 +218,17 @@ def test_only_writable_paths_are_written(node_dir: Path) -> None:
     before = snapshot_tree(node_dir)
     rpc.requests.clear()
     for path in ("shadow.yaml", "beside.yaml"):
-        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be"):
+        with pytest.raises(
+            NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which is not an allowed"
+        ):
             nodes.write("46", path, NEW_CONTENT, node_snapshot.files[path])
-        with pytest.raises(NodeFileError, match="which may not be written"):
+        with pytest.raises(NodeFileError, match="which is not an allowed location"):
             nodes.remove("46", node_snapshot.files[path])
     assert not rpc.requests
     for path in ("directory/new.yaml", "directory/deep/new.yaml"):
-        with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which may not be written .*16"):
+        with pytest.raises(
+            NodeFileError, match=r"resolves to /etc/hiera-more/.*, which is not an allowed location .*16"
+        ):
             nodes.write("46", path, NEW_CONTENT, None)
     assert snapshot_tree(node_dir) == before
 
@@ -592,7 +596,7 @@ def test_invalid_directory_in_the_reply_is_not_written_to(node_dir: Path, direct
         )
 
     nodes = open_nodes(node_dir, ShellRpc(intercept=report_directory))
-    with pytest.raises(NodeFileError, match=r"which may not be written|not printable"):
+    with pytest.raises(NodeFileError, match=r"which is not an allowed location|not printable"):
         nodes.write("46", "x.yaml", NEW_CONTENT, None)
 
 

@@ -143,7 +143,10 @@ def record_failure(
     failures = tuple(value for value in blocked.failures if value.time == failure.time)
     rollout.report = replace(rollout.report, failures=failures)
     rollout.services.notes += [
-        (node_id, f"{format_key(key.key)} is not blocked, because it was applied before this rollout")
+        (
+            node_id,
+            f"{format_key(key.key)} is not blocked despite the failure, because it was applied before this rollout",
+        )
         for node_id, node_keys in applied_by_fuel.items()
         for key in node_keys
         if all(value.key != key.path for value in blocked.values)

@@ -75,8 +75,8 @@ def finish_direct(rollout: Rollout, open_batch: OpenBatch) -> None:
     for node_id in result.failed.keys() & batch.keys.keys():
         if any(key.released_options for key in batch.keys[node_id]):
             advice = (
-                "if the restored value caused the failure, run `configdb-sync deploy --retry --redeploy` to let Fuel"
-                " set the value"
+                "an override was removed, so the rollout restored the option's earlier value. If that value caused"
+                " the failure, run `configdb-sync deploy --retry --redeploy` to let Fuel set the value"
             )
             rollout.services.notes.append((node_id, advice))
     report_outcome(rollout, batch.select(passed_ids), passed_ids, result.unread)

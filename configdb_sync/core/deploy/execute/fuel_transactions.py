@@ -253,8 +253,8 @@ class FuelTransactions:
             reason = error.message
         raise RolloutFailedError(
             "Fuel may skip changes that were saved before the deployment of"
-            f" {format_node_ids(open_batch.batch.node_ids)}. The rollout prevents this by deleting its transaction"
-            f" from Fuel's history, but the transaction could not be deleted in time: {reason}",
+            f" {format_node_ids(open_batch.batch.node_ids)}, because the rollout's transaction makes them look"
+            f" deployed. The transaction could not be deleted in time: {reason}",
             hint=f"to deploy the changes on all nodes, run `fuel2 env redeploy {self.environment_id}`",
         )
 

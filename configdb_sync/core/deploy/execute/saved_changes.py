@@ -61,7 +61,7 @@ class SavedChanges:
         risk = ", which may cut the nodes off from their cluster" if self.are_disruptive else ""
         raise UndeployedChangesError(
             f"environment {self.environment_id} has changes that were saved in Fuel but not deployed:"
-            f" {format_names(self.names)}; redeployed nodes would receive these changes early{risk}",
+            f" {format_names(self.names)}; the rollout would also apply them to the nodes that it redeploys{risk}",
             # The hint includes a command because Fuel stores a discard as another change, but disables the Deploy
             # Changes button.
             hint=f"press Deploy Changes first; if Fuel shows no changes, run `fuel2 env deploy {self.environment_id}`."
@@ -74,7 +74,7 @@ class SavedChanges:
             return []
         warning = (
             "redeployed nodes also receive the changes that were saved in Fuel but not deployed:"
-            f" {format_names(self.names)}. The rollout then deletes its transactions from Fuel's history, so that"
-            " Deploy Changes does not skip these changes"
+            f" {format_names(self.names)}. The rollout then deletes its transactions from Fuel's history, because"
+            " Deploy Changes would otherwise treat the saved changes as deployed and skip them"
         )
         return [warning]

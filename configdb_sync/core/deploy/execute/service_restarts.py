@@ -176,7 +176,13 @@ class ServiceSupervisor:
                 elif is_file_option(option):  # Only Puppet can locate the file for this resource type.
                     removals[node_id].add(option)
                 else:
-                    self.notes.append((node_id, f"{option} is no longer overridden, but was left unchanged"))
+                    self.notes.append(
+                        (
+                            node_id,
+                            f"{option} is no longer overridden, but was left unchanged, because a rollout can only"
+                            " remove options in configuration files",
+                        )
+                    )
         if self.nodes:
             unwrap_results(self.nodes.write_options(writes), "remove the service options")
             unwrap_results(self.nodes.remove_resources(removals), "remove the service options")
@@ -275,7 +281,13 @@ class ServiceSupervisor:
                 yield option.resource_type
             elif vanished := [old for old in old_facts.readers if old.name not in {new.name for new in facts.readers}]:
                 # The daemon crashed, or Pacemaker moved its only instance to a node that may still have the old file.
-                self.unchecked.append((node_id, f"{_join_names(vanished)} was not seen running with the new {path}"))
+                self.unchecked.append(
+                    (
+                        node_id,
+                        f"{_join_names(vanished)} was not seen running with the new {path}; it may have crashed or"
+                        " moved to another node",
+                    )
+                )
             elif not (facts.readers or unsupervised):
                 unused_names.append(str(option))
         if unused_names:

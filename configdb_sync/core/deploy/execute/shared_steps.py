@@ -254,8 +254,9 @@ def report_outcome(
         *(
             RolloutFailedError(
                 f"an override may have been missing from the Hiera files while the tasks ran: {line}",
-                hint="check `configdb-sync history list` for a stage that failed or could not reach Nailgun. If a task"
-                f" has rewritten a file, {LATE_TASK_ADVICE}. Then deploy again",
+                hint="check `configdb-sync history list` for a stage that failed or could not reach Nailgun. If a"
+                f" Fuel task rewrote a Hiera file after the overrides were applied, {LATE_TASK_ADVICE}. Then deploy"
+                " again",
             )
             for line in group_by_line(missed_keys)
         )

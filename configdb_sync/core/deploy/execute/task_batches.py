@@ -42,7 +42,8 @@ def finish_transaction(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: b
             rollout.add_errors(
                 RolloutFailedError(
                     f"Nailgun ignored `noop`, and really ran the tasks of transaction {result.id}",
-                    hint="check the services on these nodes, and use `dry_run` with this release",
+                    hint="check the services on the transaction's nodes. To preview a rollout on this Fuel release,"
+                    " use `dry_run` instead",
                 )
             )
     elif not is_resumed:

@@ -213,8 +213,8 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
     if other_names := [name for name in names if name not in shared_names]:
         error = (
             f"{reason}, so the members are deployed in one batch. As a result, {format_names(other_names)} would also"
-            " reach all members together, without being tested on one node first. Set and deploy these changes one"
-            " after the other as separate rules, or accept the risk with"
+            " reach all members together, without being tested on one node first. Set and deploy"
+            f" {format_names(shared_names)} separately from the other keys, or accept the risk with"
             f" `configdb-sync deploy --together {cluster.name}`"
         )
         return _Group(sharing, reason, error)

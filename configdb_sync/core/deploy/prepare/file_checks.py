@@ -69,7 +69,7 @@ def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> 
             if (line.path, line.title.lower()) not in own_lines:
                 message = (
                     f"line {line.number} of {line.path} ({line.title}) {line.fault}, and the file has changed since"
-                    " the service started. Correct the line. If the line is harmless, you can instead restart the"
-                    " service manually"
+                    " the service started, so a restart may fail. Correct the line. If the line is harmless, restart"
+                    " the service manually and deploy again"
                 )
                 yield node_id, sanitize_line(message)

@@ -54,8 +54,8 @@ HAZARDS = (
     Hazard(
         NETWORK_ROLES,
         ("neutron.conf:*", "l3_agent.ini:*", "dhcp_agent.ini:*"),
-        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. Fuel's tasks restart the agents without asking, but the"
-        " rollout itself restarts them only with --allow-agent-restart",
+        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. If the rollout has to restart the agents itself, it stops"
+        " unless you pass --allow-agent-restart. Omitting the flag does not prevent Fuel's tasks from restarting them",
         programs=ROUTING_AGENTS,
     ),
     # The tasks that write neutron.conf and the agents' own files read these keys.
@@ -101,7 +101,7 @@ HAZARDS = (
             *("ml2_conf.ini:ml2/*_drivers", "quantum_settings.L2", "*/memcache_security_strategy"),
         ),
         "may cause requests to fail while the controllers have different values. If you have tested the value, use"
-        " --together controller to shorten this period",
+        " --together controller to deploy all controllers in one batch",
     ),
 )
 

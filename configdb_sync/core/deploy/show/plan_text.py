@@ -239,12 +239,12 @@ def format_batch(batch: Batch) -> str:
 def _describe_notes(plan: RolloutPlan) -> Iterator[str]:
     yield from (f"- {warning}" for warning in _merge_keys(plan.warnings))
     if not plan.is_deployed_known:
-        yield Note("- without Nailgun, this plan may list changes that are already deployed")
+        yield Note("- Nailgun is not configured, so this plan may list changes that are already deployed")
     if plan.batches and not plan.is_noop:
         if not plan.runs_tasks:
             rollback = ", and the failed node is rolled back"
         elif any(batch.is_direct for batch in plan.batches):
-            rollback = "; written options are rolled back, but a redeployment is not"
+            rollback = "; a batch that only writes options is rolled back, but a redeployment is not"
         else:
             rollback = "; a redeployment is not rolled back"
         yield Note(f"- the first failure stops the rollout{rollback}")

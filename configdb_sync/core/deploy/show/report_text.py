@@ -69,7 +69,10 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
         for key in keys
         for option in sorted(filter(is_file_option, key.dropped_options))
     )
-    yield from (f"Fuel's value may be missing until the node is deployed: {line}" for line in group_by_line(removals))
+    yield from (
+        f"May be missing from the configuration file until the node is deployed: {line}"
+        for line in group_by_line(removals)
+    )
     if report.unstarted_ids:
         yield f"Not started: {format_node_ids(report.unstarted_ids)}"
 

@@ -64,7 +64,11 @@ def format_revert_instructions(
     settings = [change for change in causes if change.added or change.blocks]
     removals = [change for change in causes if change not in settings]
     if settings and is_rolled_back:
-        advice = "Correct it" if has_failed else "It did not fail any check. If it is wrong anyway, correct it"
+        advice = (
+            "Correct it"
+            if has_failed
+            else ("It did not fail any check, so you can keep it. If the value is wrong, correct it")
+        )
         sentences = [
             f"The override is still set. {advice}, or remove it now with {_format_undos(settings)}.",
             f"Then run {deploy}.",

@@ -273,7 +273,7 @@ class HealthMonitor:
                 node_ids_by_items[self.get_sample(node_id).describe(result)].append(node_id)
         remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
         for items, node_ids in node_ids_by_items.items():
-            advice = "If the service is meant to stop, list it in `allow_stop` and add `retry`"
+            advice = "If the service is meant to stop, deploy again with `retry`, and list the service in `allow_stop`"
             if is_rollback:
                 advice = (
                     "The likely cause is not the override, but another change made to the service's files since its"

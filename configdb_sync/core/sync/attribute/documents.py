@@ -182,7 +182,10 @@ def _derive_nailgun_values(source: SourceDocument, remote: RemoteNode) -> tuple[
     if all(is_json_equal(file_values.get(key), values.get(key)) for key in overridden_keys):
         return node_values, ()
     keys_text = ", ".join(sorted(overridden_keys))
-    note = f"{data_source}: kept the stored values of {keys_text}, which are overridden in the node's file"
+    note = (
+        f"{data_source}: kept the stored values of {keys_text} instead of uploading Nailgun's, because these keys are"
+        " overridden in the node's file"
+    )
     return node_values, (note,)
 
 

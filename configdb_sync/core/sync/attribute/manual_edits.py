@@ -160,7 +160,10 @@ def _handle_unrecorded_values(
     The file's values replace the values in ConfigDB. The differences are not recorded as edits, so they cannot be
     undone. Raises ``AmbiguousError`` if this sync is not allowed to upload changes.
     """
-    cause = "its values in ConfigDB are from Nailgun, or from a sync whose record is lost"
+    cause = (
+        "no sync record shows that the file ever matched ConfigDB (the stored values are from Nailgun, or the record"
+        " is lost)"
+    )
     if options.node_changes is not ChangeHandling.UPLOAD:
         raise AmbiguousError(
             f"cannot tell whether the file was edited, because {cause}; the file was left unchanged",

@@ -159,7 +159,8 @@ class RemovedNodeCleaner:
         if unconfirmed_ids:
             node_list = format_names(unconfirmed_ids)
             message = (
-                f"the directory that the last sync read is not enough to confirm that these nodes are gone: {node_list}"
+                "these nodes are missing from the directory that the last sync read, but may still exist elsewhere:"
+                f" {node_list}"
             )
             error = SettingsError(message, hint="pass `source` or `nailgun` to provide the list of existing nodes")
             if node_names:
@@ -292,7 +293,8 @@ class RemovedNodeCleaner:
             values = {value for value in (indexed_values.get(node.id), *derived_values) if value}
             if not values:
                 raise SettingsError(
-                    f"node {node.id} exists but has not been synced, so any stored data may belong to it",
+                    f"node {node.id} exists but has not been synced, so its data in ConfigDB cannot be told apart from"
+                    " the data of removed nodes",
                     hint="run `configdb-sync sync` first",
                 )
             occupied_values |= values

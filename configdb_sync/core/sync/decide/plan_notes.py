@@ -83,8 +83,8 @@ def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Cal
     if uncertain_leaves := [path for path in node_values.unknown_leaves if path not in decision.undecided_leaves]:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in uncertain_leaves)
         yield (
-            f"{source.path}: cannot tell whether Fuel has also set the overridden values of {keys}; when the override"
-            " is removed, you will be asked whether to keep them"
+            f"{source.path}: cannot tell whether Fuel now sets {keys} to the same values as the overrides; if you"
+            " remove the overrides, you will be asked whether to keep the values"
         )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"

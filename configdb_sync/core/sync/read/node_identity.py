@@ -93,8 +93,8 @@ class NodeIdentifier:
         documents = self.run.load_nailgun_data(node.id) if roles else ()
         if documents is None:
             raise NodeError(
-                f"overrides exist for the role {format_names(roles)}, but Nailgun failed to confirm that the node has"
-                " this role",
+                f"overrides exist for the role {format_names(roles)}, but Nailgun could not be queried to confirm that"
+                " the node has this role",
                 hint="check that Nailgun is running, and try again; nothing was changed",
             )
         return [role for role in roles for data in documents if role not in data.get("roles", roles)]
@@ -130,8 +130,8 @@ class IdentityGuard:
         """
         if action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
-                "overrides exist for this missing file, but it was not created. With this file, the node would seem"
-                " to run another Fuel release",
+                "this file has overrides, but does not exist on the node. It was not created, because configdb-sync"
+                " would then detect another Fuel release from the node's files",
                 hint="remove these overrides, and override a file that the node has instead",
             )
         if (

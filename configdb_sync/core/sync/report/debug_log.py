@@ -48,7 +48,7 @@ def log_decision(node: OpenNode, decision: Decision) -> None:
         return
     source = decision.source
     upload = _explain_upload(source, decision.node_values, node.remote.get_values_digest(source.data_source))
-    write = "no write, because this source has no files"
+    write = "no write, because a sync from Nailgun does not change files"
     if node.supports_writes:
         write = _explain_write(source, decision)
     log_step(node.id, source.path, f"{upload}; {write}")

@@ -61,8 +61,8 @@ def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
         yield Note(
             "Warning: all of these nodes are new, and none of the previously synced nodes was found. If this is a"
             " different cloud, use a separate --state, because clouds with the same environment ID share their"
-            " overrides. To remove the old nodes instead,"
-            f" see `configdb-sync node forget --env {report.environment}`."
+            " overrides. If it is the same cloud and the old nodes are gone, see"
+            f" `configdb-sync node forget --env {report.environment}`."
         )
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
 

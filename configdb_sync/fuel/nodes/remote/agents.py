@@ -130,8 +130,9 @@ def check_upload_path(path: str) -> None:
     """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (BUS-19)."""
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
-            f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
-            f" leaves {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH} for the directory"
+            f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters"
+            " including the name of a temporary file, so the directory path is limited to"
+            f" {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH}"
         )
     match = _UNSAFE_PATH_PATTERN.search(path)
     if match is not None:

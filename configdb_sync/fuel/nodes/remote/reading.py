@@ -261,7 +261,10 @@ class RemoteNodeReader:
             for relative_path in [*self._downloads]:
                 self._record_error(
                     relative_path,
-                    NodeFileError("the file was not read, because the request limit for this node was reached"),
+                    NodeFileError(
+                        "the file was not read, because reading this node's files has already reached the"
+                        " MCollective request limit"
+                    ),
                 )
             self._downloads.clear()
         if self._downloads:
