@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -20,7 +20,7 @@ from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.blocking import FAILURE_HINT
-from configdb_sync.operations.findings.model import FindingKind, describe_drift_choices
+from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, Finding, FindingKind, describe_drift_choices
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
 
@@ -98,7 +98,7 @@ def status(
     export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
     output.show(StatusOutput(export.summaries), empty_message="No environment has a status yet.")
     for summary in export.environments:
-        notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary))
+        notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary, export.findings))
         show_notes(add_environment(note, summary.environment) for note in notes)
     show_notes(_explain_findings(export))
     _explain_missing_status(export)
@@ -109,7 +109,17 @@ def status(
     return export.exit_code if exit_code else ExitCode.OK
 
 
-def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
+def _list_nodes_with_findings(
+    environment: EnvironmentStatus, findings: Sequence[Finding], kinds: Collection[FindingKind]
+) -> list[str]:
+    """Return the IDs of the environment's nodes that have a finding of one of the given kinds."""
+    matches = (
+        finding for finding in findings if finding.environment == environment.environment and finding.kind in kinds
+    )
+    return list(dict.fromkeys(finding.node for finding in matches if finding.node))
+
+
+def _explain_nodes(environment: EnvironmentStatus, findings: Sequence[Finding]) -> Iterator[str]:
     """Yield notes that explain an environment's row in the status table, starting with the failures."""
     if environment.status in {"ERROR", "DELETED"}:
         yield f"{environment.status_details}."
@@ -117,7 +127,9 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
         run = environment.last_run
         run_id = run.id[:SHORT_RUN_ID_LENGTH]
         yield f"the last run ended with {run.outcome}. Run `configdb-sync history show {run_id}`."
-    if node_ids := environment.nodes.drifted:
+    if node_ids := _list_nodes_with_findings(environment, findings, {FindingKind.DRIFT}):
+        yield f"files were changed on {format_node_ids(node_ids)}. {describe_drift_choices(environment.environment)}"
+    if node_ids := _list_nodes_with_findings(environment, findings, DIFFERING_FILE_KINDS - {FindingKind.DRIFT}):
         yield (
             f"files on {format_node_ids(node_ids)} have changed, and you must choose which values to keep."
             " See `configdb-sync plan`."
@@ -130,9 +142,6 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
 
 
 def _explain_findings(export: StatusExport) -> Iterator[str]:
-    drifted_ids = {finding.environment for finding in export.findings if finding.kind is FindingKind.DRIFT}
-    for environment_id in sorted(drifted_ids):
-        yield f"Environment {environment_id}: files were changed on nodes. {describe_drift_choices(environment_id)}"
     for finding in export.findings:
         if finding.kind is FindingKind.VALUE_FAILED:
             note = (

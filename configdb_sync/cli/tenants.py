@@ -40,6 +40,7 @@ from configdb_sync.tenants.results import (
 from configdb_sync.tenants.usage import TenantUsage, UsageReport, summarize_usage
 
 _MAX_RETENTION_DAYS = 36500
+_MAX_LISTED_DATA_SOURCES = 10
 
 _TENANTS = Table(
     "tenants",
@@ -298,7 +299,7 @@ def move(
         show_message(f"{'Would move' if dry_run else 'Moved'} from tenant {tenant!r} to tenant {destination!r}:")
     else:
         show_message(f"Tenant {tenant!r} has nothing to move.")
-    _show_transfer(transfer)
+    _show_transfer(transfer, dry_run=dry_run)
 
 
 @tenant_group.command("adopt", example="configdb-sync tenant adopt acme --env 1")
@@ -434,10 +435,13 @@ def _show_environments(environments: Sequence[TenantEnvironment], consequence: s
         show_message(f"Environment {environment.environment}: {data_sources} {consequence}.")
 
 
-def _show_transfer(transfer: TenantTransfer) -> None:
+def _show_transfer(transfer: TenantTransfer, *, dry_run: bool = False) -> None:
+    """Print the data sources that change owner. A long list is replaced by a count, except in a dry run."""
     for environment_id, names in transfer.data_sources.items():
         home_note = " (home)" if environment_id in transfer.home_environments else ""
         name_list = ", ".join(names) or "no data sources"
+        if len(names) > _MAX_LISTED_DATA_SOURCES and not dry_run:
+            name_list = format_count(len(names), "data source")
         show_message(sanitize_line(f"  environment {environment_id}{home_note}: {name_list}"))
     for environment_id in transfer.busy_environments:
         show_message(f"A run is in progress in environment {environment_id}; the move would fail now.")

@@ -55,7 +55,8 @@ class FindingRow(StoredFinding, frozen=True, kw_only=True):
 class AppliedSync(msgspec.Struct):
     """A sync that was started by ``watch --apply``.
 
-    ``default_source`` is the source from which the nodes' settings were read. It is null if --from was given.
+    If --from was omitted, ``default_source`` is the value that was used for it, such as ``mcollective``. Otherwise,
+    ``default_source`` is null.
     """
 
     run: str
@@ -68,8 +69,8 @@ class AppliedSync(msgspec.Struct):
 class WatchedEnvironment(msgspec.Struct):
     """The latest check of an environment.
 
-    The numbers of nodes and overrides come from the last check that computed a sync plan, which may be an earlier
-    check.
+    The ``nodes`` and ``overrides`` counts come from a sync plan. If the latest check did not compute a plan, the counts
+    are carried over from an earlier check.
     """
 
     environment: int
@@ -183,10 +184,10 @@ def watch(
 
 
 def check_watch_options(_session: Session, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Validate the watch service's options (see ``StartupCheck``).
+    """Validate the watch service's options. Raises ``SettingsError`` for an invalid duration.
 
-    Returns an empty mapping, because the service does not listen on any address. Raises ``SettingsError`` for an
-    invalid duration.
+    Every ``StartupCheck`` function returns its service's listen addresses. The watch service does not listen, so the
+    result is empty.
     """
     for name in options.keys() & {"jitter", "run_age", "expiring"}:
         parse_duration(options[name], name)
@@ -263,13 +264,16 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
 
 
 def _format_location(findings: Sequence[FindingRow]) -> str:
-    """Return a prefix such as "node 2 astute key debug: ", or "" if the findings are about the whole environment."""
+    """Return a prefix such as "node 2 astute: ", or "" if the findings are about the whole environment."""
     node_ids = dict.fromkeys(finding.node for finding in findings if finding.node)
     names_by_label = {
         "nodes " if len(node_ids) > 1 else "node ": format_names(node_ids),
         "": format_names(dict.fromkeys(finding.data_source for finding in findings if finding.data_source)),
-        "at ": findings[0].level,
-        "key ": findings[0].key,
+    }
+    # Most descriptions already contain the key and its scope, which need not be printed twice.
+    details = {"at ": findings[0].level, "key ": findings[0].key}
+    names_by_label |= {
+        label: name for label, name in details.items() if name and f" {name} " not in f" {findings[0].text} "
     }
     location = " ".join(f"{label}{name}" for label, name in names_by_label.items() if name)
     return f"{location}: " if location else ""

@@ -167,7 +167,7 @@ def test_environment_is_looked_up_in_configdb_and_nailgun(cli: CommandLine, tmp_
         assert "2 of 3 nodes" in checks["Nailgun"].message
         nodes_dir = create_node_trees(tmp_path / "trees", "1")
         assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
-        assert "the levels nodes" in run_doctor(cli, "--env", 5, "--nailgun", url)["ConfigDB"].message
+        assert "levels of environment 5: nodes" in run_doctor(cli, "--env", 5, "--nailgun", url)["ConfigDB"].message
         assert run_doctor(cli, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"].result == "failed"
 
 

@@ -42,8 +42,8 @@ def run_checks(
 ) -> Iterator[HealthCheck]:
     """Check each system in turn and yield the results. A failed check does not stop the remaining checks.
 
-    Without ``node`` and ``role``, all nodes of the environment are checked. If the environment's nodes are unknown,
-    every node that replies to a ping is checked.
+    Without ``node`` and ``role``, all nodes of the environment are checked. If there is no list of these nodes, for
+    example because ``environment_id`` is None, every node that replies to a ping is checked.
 
     Args:
         session: Provides the settings and the connections.
@@ -71,7 +71,7 @@ def run_checks(
     yield _check_manifests(session, environment_id)
     yield run_check("services", lambda: check_services(session, services))
     if session.settings.services.get("tenants", {}).get("public"):
-        yield _check_tenant_login(session, services["tenants"])
+        yield _check_tenant_authentication(session, services["tenants"])
     uses_bus = node is not None or role is not None or bus.is_bus_configured(session.settings)
     broker_check = run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
     yield broker_check
@@ -168,7 +168,7 @@ def _check_manifests(session: Session, environment_id: int | None) -> HealthChec
         return build_failed_check("manifests", error)
 
 
-def _check_tenant_login(session: Session, definition: ServiceDefinition) -> HealthCheck:
+def _check_tenant_authentication(session: Session, definition: ServiceDefinition) -> HealthCheck:
     try:
         options = definition.parse_options(session.settings.services["tenants"])
         # Use the same credentials as the service. On a master, the service cannot see this shell's OS_* variables or
@@ -177,7 +177,7 @@ def _check_tenant_login(session: Session, definition: ServiceDefinition) -> Heal
         credentials = read_public_credentials(service_session, options)
     except ConfigDBSyncError as error:
         return build_failed_check("tenants", error)
-    return master.check_tenant_login(credentials, session.master.find_hosts(session.settings.nailgun))
+    return master.check_tenant_authentication(credentials, session.master.find_hosts(session.settings.nailgun))
 
 
 def _check_brokers(session: Session) -> str:

@@ -61,7 +61,7 @@ def check_keystone(
     return f"logged in at {keystone_session.display_url}{_UNVERIFIED_NOTE if keystone_session.cloud.insecure else ''}"
 
 
-def check_tenant_login(credentials: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
+def check_tenant_authentication(credentials: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
     """Check how tenants authenticate, and return a warning if they use Fuel's Keystone (T17).
 
     Using Fuel's Keystone is unsafe, because Nailgun treats all of its users as administrators.
@@ -93,7 +93,7 @@ def check_configdb(client: ConfigDBClient, environment_id: int | None, *, is_ins
     environment = client.get_environment(environment_id)
     if environment is None:
         return f"{description}; environment {environment_id} will be created by the first sync"
-    return f"{description}; environment {environment_id} has the levels {', '.join(environment.levels) or 'none'}"
+    return f"{description}; hierarchy levels of environment {environment_id}: {', '.join(environment.levels) or 'none'}"
 
 
 def check_nailgun(client: NailgunClient, environment_id: int | None) -> str:

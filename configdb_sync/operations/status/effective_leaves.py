@@ -72,7 +72,8 @@ def read_levels(
 def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
     """Return every innermost key, such as ``rabbit.user``, with its values.
 
-    Overridden keys come first. Otherwise, the keys are in document order.
+    Keys whose value is changed by an override come first, then the other keys in overridden blocks, and then all
+    remaining keys. Each group is in document order.
     """
     values = level_merge.merge_levels((level.values, {}) for level in levels)
     origins = level_merge.merge_with_origins((level.path, level.values, level.overrides) for level in levels)
@@ -87,7 +88,9 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
 
 
 def restrict_overrides(leaves: Sequence[Leaf], keys: Collection[Path]) -> list[Leaf]:
-    """Return a copy of ``leaves`` in which only ``keys``, their parents and their children show an override.
+    """Return a copy of ``leaves`` that hides the overrides of keys that are unrelated to ``keys``.
+
+    A key is related if it is in ``keys``, or is a parent or child of a key in ``keys``.
 
     For example, a rule for ``rabbit.user`` stores the whole ``rabbit`` block in the overrides. The block includes a
     copy of ``rabbit.password``, but the password should not be displayed as overridden.

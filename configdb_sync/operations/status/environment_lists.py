@@ -131,7 +131,7 @@ def filter_findings(findings: Iterable[StoredFinding], text: str | None) -> list
             [
                 finding.kind,
                 finding.text,
-                finding.node,
+                finding.node and f"node {finding.node}",
                 finding.data_source,
                 finding.level,
                 finding.key,

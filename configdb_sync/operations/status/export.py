@@ -70,7 +70,7 @@ def build_export(
 ) -> StatusExport:
     """Return the status of one environment, or of all if ``environment_id`` is None.
 
-    Raises ``SettingsError`` if the environment has no status.
+    Raises ``SettingsError`` if the environment has no status, for example because it was never synced.
     """
     reader = StatusReader(
         registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), clock=history.clock, always_wait=True

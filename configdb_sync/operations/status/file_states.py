@@ -53,8 +53,10 @@ class OverrideProgress:
 class ProgressReader:
     """Reads the states of an environment's overridden keys.
 
-    This requires reading many documents, so the result is cached until the environment changes. For a large
-    environment, the states are reported as unknown while they load in the background, unless ``always_wait`` is true.
+    This requires reading many documents, so the result is cached until the environment changes.
+
+    A large environment is read in the background, and its states are reported as unknown until they are ready. Set
+    ``always_wait`` to wait for them instead.
     """
 
     history: StatusHistory

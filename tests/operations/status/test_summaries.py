@@ -11,6 +11,7 @@ from configdb_sync.api import Workspace
 from configdb_sync.core.overrides import rules
 from configdb_sync.operations.status.render.html import suggest_commands
 from tests.operations.watch.conftest import edit_node_file
+from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 from tests.tenants.support import Api, run_tenant_service
@@ -29,12 +30,15 @@ def test_one_unsynced_rule_does_not_hide_drift(cli: CommandLine, tmp_path: Path)
     cli("override", "set", "debug=true", "--all")
     edit_node_file(nodes_dir, "7")
     cli("watch")
+    (drift_note,) = [line for line in cli("status").err.splitlines() if "changed" in line]
+    assert "node 7" in drift_note
     with run_tenant_service(cli.state) as (admin, _):
         drifted, pending = read_rows(admin, "/environments/5/findings?limit=2")
         assert 'class="tag drifted"' in drifted
         assert 'class="tag pending"' in pending
         assert "1,2,3,4,5,6,7" in pending
         assert len(admin.get("/environments/5/findings?limit=2").json["findings"]) == 2
+        assert len(read_rows(admin, "/environments/5/findings?text=node+5")) == 1
         (environment,) = read_rows(admin, "")
         assert re.findall(r"\d of 7 \w+", environment) == ["7 of 7 pending", "1 of 7 drifted"]
         cli("sync")
@@ -75,3 +79,18 @@ def test_unused_data_sources_are_counted_instead_of_listed(
         assert "old_admin_user" not in output
         assert re.search(r"\d+ (more that are not in use|unused data sources)", output)
     assert "old_admin_user" in cli("tenant", "show", "admin", "--env", 5, "--format", "json").out
+    cli("tenant", "create", "blue")
+    assert "old_admin_user" in cli("tenant", "move", "admin", "blue", "--dry-run").out
+    assert re.search(r"\d+ data sources", cli("tenant", "move", "admin", "blue").out)
+
+
+@pytest.mark.slow
+def test_watch_does_not_repeat_the_key_of_a_finding(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
+    with Workspace(cli.state, clock=ManualClock()) as workspace:
+        environment = workspace.environment(5, source=nodes_dir)
+        environment.sync()
+        environment.overrides.set("debug", True, node=1, duration="1h")
+        environment.sync()
+    (line,) = [line for line in cli("watch").out.splitlines() if "override-expired" in line]
+    assert line.count("debug") == 1

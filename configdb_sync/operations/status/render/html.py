@@ -41,7 +41,7 @@ FILE_STATE_DESCRIPTIONS = {
     State.FAILED: "A sync or the watcher could not process a file.",
     State.SYNCING: "A sync is in progress.",
     State.PENDING: "A file is waiting for a sync.",
-    State.DRIFTED: "The watcher found that a file was changed on the node.",
+    State.DRIFTED: "A file was changed on the node. Only edits to keys without an override can be accepted.",
     State.SYNCED: "An override is synced, but may not be deployed yet.",
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "No known changes are waiting for a sync or a deployment.",
@@ -185,8 +185,11 @@ def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = 
 
     The result maps each command to a description, which may be empty.
 
-    If there are many ``node_ids``, the ``--node`` option is omitted, so the command applies to all nodes. Commands that
-    resolve drift always keep the option, to avoid accepting or undoing unrelated edits on other nodes.
+    The commands select ``node_ids`` with ``--node``. If the list is too long, ``--node`` is omitted, so the command
+    applies to all nodes.
+
+    Commands for the ``drifted`` state always list the nodes. Otherwise, they could accept or undo unrelated edits on
+    other nodes.
     """
     lists_nodes = len(node_ids) <= _MAX_NODES_IN_COMMAND or state == State.DRIFTED
     selection = f" --node {shlex.quote(','.join(node_ids))}" if node_ids and lists_nodes else ""
