@@ -131,7 +131,7 @@ class ConfigDBSyncError(Exception):
     ) -> ConfigDBSyncError:
         """Return a copy of the error with the given context fields and without the traceback.
 
-        Fields that are already set are not replaced.
+        Only missing fields are filled in. For example, ``node`` is ignored if the error already specifies a node.
         """
         return dataclasses.replace(
             self,
@@ -171,13 +171,18 @@ class DamagedStateError(StateError):
 
 
 class EnvironmentMismatchError(ConfigDBSyncError):
-    """The requested environment does not match the nodes' facts (U4), or has unexpected levels (U6)."""
+    """The requested environment cannot be used with these nodes or servers.
+
+    For example, a node's files specify another environment ID (U4), or the environment in ConfigDB has unexpected
+    hierarchy levels (U6).
+    """
 
 
 class NodeError(ConfigDBSyncError):
     """A node cannot be processed (U4, U7).
 
-    For example, the node is unreachable, its facts conflict, or its base Hiera file is missing.
+    For example, the node is unreachable, its base Hiera file is missing, or its files and Nailgun disagree about its
+    ID.
     """
 
 
@@ -190,9 +195,10 @@ class DocumentError(ConfigDBSyncError):
 
 
 class AmbiguousError(ConfigDBSyncError):
-    """A sync cannot determine where a key's value came from, because it matches none of the recorded values (U18).
+    """A sync cannot tell whether a value in a file came from Fuel, an override or a manual edit (U18).
 
-    The key is neither uploaded nor written until the user decides which value to keep.
+    This can happen if the file's sync record is lost, for example. The value is left in the file, and the hint tells
+    the user how to keep or replace it.
     """
 
 
@@ -219,7 +225,8 @@ class DecisionRequiredError(ConfigDBSyncError):
 class UnknownOriginError(DecisionRequiredError, AmbiguousError):
     """An override was removed or has expired, but its value was left in the file (U36).
 
-    The value is kept because Fuel may have set the same value in the meantime.
+    Fuel may have set the same value in the meantime. Restoring the earlier value would then undo Fuel's change, so the
+    user must decide which value to keep.
     """
 
 
@@ -268,7 +275,11 @@ class UnexpectedResponseError(ConfigDBError):
 
 @dataclass(eq=False)
 class StaleResponseError(UnexpectedResponseError):
-    """Two responses about the same data contradict each other. As a precaution, nothing was deleted (R8)."""
+    """Two responses about the same data contradict each other, so one of them may be outdated (R8).
+
+    For example, a document does not match the digest that ConfigDB reported for it. Outdated data could cause the wrong
+    things to be deleted, so nothing was deleted.
+    """
 
     hint: str = "try again; if this persists, check for a cache or an outdated replica between here and the server"
 
@@ -309,7 +320,11 @@ class ConnectionLostError(UnavailableError):
 
 
 class ThrottledError(UnavailableError):
-    """The server keeps returning 429, or returned 503 with a ``Retry-After`` that is too long."""
+    """The server is limiting requests, and the client has stopped retrying.
+
+    Either the server keeps returning 429, or it returned 503 with a ``Retry-After`` delay that exceeds the retry
+    policy's ``max_retry_after``.
+    """
 
 
 class TLSError(UnavailableError):

@@ -41,7 +41,8 @@ def parse_level(level: Level) -> LevelPath:
 def reject_removed_arguments(names: Iterable[str]) -> None:
     """Reject any extra keyword arguments that were passed to ``deploy`` or ``plan_rollout``.
 
-    Raises ``SettingsError`` for a name in ``REMOVED_DEPLOY_ARGUMENTS``, and ``TypeError`` for any other name.
+    Raises ``SettingsError`` with advice for ``quick`` and ``task``, which are no longer supported. Any other name
+    raises ``TypeError``, as is usual for an unknown argument.
     """
     for name in names:
         if name not in REMOVED_DEPLOY_ARGUMENTS:

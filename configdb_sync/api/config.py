@@ -186,7 +186,8 @@ class Config:
             node: Write to the levels of these nodes. Cannot be combined with ``level``.
             role: Write to the levels of the nodes that currently have these roles. Cannot be combined with ``level``.
             reason: The reason to record in the history.
-            new_key: Allow keys that do not exist on any node of the level.
+            new_key: Allow adding a new key. By default, the key must already exist on at least one of the affected
+                nodes.
             new_node: Allow a node that has not been synced yet.
             change_type: Allow a new value to have a different type than the current value.
             dry_run: Validate the change and return the result without changing anything.

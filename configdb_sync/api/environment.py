@@ -88,8 +88,10 @@ class Environment:
     def check_tenant(self) -> None:
         """Check that the ``tenant`` passed to ``Workspace`` owns this environment (F11).
 
-        A new environment passes the check, because it has no owner yet. The check runs automatically before each plan,
-        rollout and sync, unless the sync is part of a Fuel deployment.
+        A new environment passes the check, because it has no owner yet.
+
+        Plans, rollouts and syncs call this method automatically. The plugin's stages in a Fuel deployment do not call
+        it, and only log a warning if the owner differs.
 
         Raises:
             SettingsError: A different tenant owns the environment.
@@ -139,8 +141,8 @@ class Environment:
                 which value is correct: ``"node"`` or ``"configdb"``.
             node_changes: How to handle changes that were made to the files on a node (U36). ``"upload"`` uploads them
                 to ConfigDB. ``"keep"`` leaves them in the files without uploading them. ``"undo"`` reverts them in the
-                files. It also reverts changes that an earlier sync has already uploaded, unless that sync was part of a
-                Fuel deployment.
+                files, even if they were already uploaded. Values that were uploaded during a Fuel deployment are not
+                reverted.
             listener: An object that is notified as each node finishes.
 
         Raises:
@@ -225,13 +227,13 @@ class Environment:
 
         The plugin calls this method after the ``post`` stage. It does the following:
 
-        - On newly installed nodes, it makes the services load their overridden options. It never restarts services on a
-          controller.
-        - On existing nodes where Fuel deployed an override change outside a rollout, it checks the health of the
-          services without restarting them.
-        - If a daemon is down, the method blocks the override change, so that the change is not deployed to more nodes.
-        - If Fuel's tasks may have restarted a daemon without the overridden value of an option, the method marks the
-          option as not deployed.
+        - On newly installed nodes, it makes the services load their overridden options. This can restart services, but
+          never on a controller.
+        - On existing nodes, Fuel may have deployed an override change that no rollout has verified. The method checks
+          the services on these nodes without restarting them. If a daemon is down, the change is blocked so that it is
+          not deployed to more nodes.
+        - Fuel may have restarted a daemon before an overridden option was written to its configuration file. The method
+          marks the option as not deployed, because the daemon could be running with the wrong value.
 
         The method does nothing while a rollout is running, or if an earlier rollout left an unfinished batch.
 
@@ -262,12 +264,13 @@ class Environment:
 
         Args:
             node, role: Limit the rollout to these nodes or roles. By default, all nodes are considered.
-            redeploy: Run all Fuel tasks even on nodes where only service options have changed. By default, no tasks run
-                on such nodes (U38).
-            retry: Also deploy changes that failed earlier and have not been corrected. By default, they remain blocked
-                (U39).
-            batch: The number of nodes per batch, such as ``5`` or ``"20%"``. Cluster members (such as controllers) and
-                canary nodes (which test a change for the other nodes) are deployed first, regardless of this size.
+            redeploy: Run all Fuel tasks on every node in the rollout. By default, if only service options have changed
+                on a node, they are written directly to its configuration files and no tasks run (U38).
+            retry: Try again to deploy changes that failed earlier. By default, a failed change is blocked until you
+                correct the override (U39).
+            batch: The number of nodes per batch, such as ``5`` or ``"20%"``. Two kinds of nodes are deployed first, and
+                this size does not apply to them: cluster members, such as controllers, and canary nodes, on which a
+                change is tested.
             together: The names of clusters, such as ``"controller"``, whose members should all be deployed
                 concurrently. By default, members are deployed one at a time (U37).
             noop: Run Puppet in noop mode, so that nothing is changed or deployed.
@@ -324,8 +327,9 @@ class Environment:
                 seconds.
             allow_stop: The services that the change is expected to stop, as names or glob patterns.
             allow_degraded: Deploy a cluster member even if another member is offline or unhealthy.
-            allow_agent_restart: Restart Neutron's L3 and DHCP agents if they have not loaded an option's new value. The
-                restart interrupts network traffic.
+            allow_agent_restart: Let the rollout restart Neutron's L3 and DHCP agents, which interrupts network traffic.
+                By default, a rollout that needs to restart them stops. This argument does not control Fuel's tasks,
+                which can restart the agents in either case.
             allow_saved_changes: Run Fuel tasks even if this also applies changes that were saved in Fuel but not yet
                 deployed.
             confirm: A function that receives the plan and returns whether to proceed. If syncing the nodes reveals more
@@ -389,11 +393,10 @@ class Environment:
             key: The key to look up. A numeric segment selects a list item.
             node, role: The nodes on which to look up the key. At least one node is required, and the value must be the
                 same on all of them.
-            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is ``first``, with
-                two exceptions. First, the ``configuration`` key is merged, because all Fuel tasks merge it. Second,
-                ``explain`` changes the default to the behavior that the key's readers (the tasks that may read it) use,
-                provided that they all use the same behavior.
-            explain: Also list the documents that contain the key, and the tasks that may read it (U33).
+            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is normally
+                ``first``. The ``configuration`` key is merged by default, because all Fuel tasks merge it.
+            explain: Also list the documents that contain the key, and the tasks that may read it (U33). If these tasks
+                all use the same merge behavior, that behavior becomes the default for ``merge``.
             files: Read the nodes' files from this directory instead of using ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's hierarchy.
             calling_class, calling_module: The Puppet class and module that perform the lookup.
@@ -438,8 +441,8 @@ class Environment:
             value: Return only the keys whose value matches this glob pattern.
             exact: Treat ``value`` as a literal value instead of a glob pattern.
             node, role: Search only these nodes or roles. By default, all nodes are searched.
-            show_secrets: Do not mask secrets. While secrets are masked, glob patterns do not match them, so ``value``
-                must be the exact secret.
+            show_secrets: Show secrets in the result, and let glob patterns match them. By default, a search by
+                ``value`` finds a secret only if you pass the exact secret.
 
         Raises:
             SettingsError: An argument is invalid.

@@ -28,8 +28,8 @@ class KnownNode(Node):
     """A node that has been synced.
 
     Attributes:
-        is_missing: Whether the last sync of all nodes failed to find the node.
-        is_removed: Whether the node no longer exists.
+        is_missing: Whether the last sync of all nodes did not find the node. The node may just be powered off.
+        is_removed: Whether the node is known to have been removed. Its data is kept until you run ``node forget``.
     """
 
     is_missing: bool = False
@@ -116,9 +116,14 @@ class EnvironmentNodes:
     ) -> ForgetResult:
         """List or delete the data that is stored for nodes that no longer exist.
 
-        A node is considered to exist if Nailgun lists it, or if the ``Environment.source`` directory contains it. If
-        neither Nailgun nor a source is configured, the directory that the last sync read from is checked instead.
-        Failures to delete a document are reported in the result.
+        A node still exists if it appears in either of these places:
+
+        - Nailgun's node list, if Nailgun is configured.
+        - The ``Environment.source`` directory, if the source is a directory.
+
+        If you have configured neither Nailgun nor a source, the directory of the last sync is used.
+
+        If a document cannot be deleted, the failure is reported in the result.
 
         If the environment itself was deleted in Fuel, forgetting all of its nodes also forgets the environment. The
         ``status`` and ``watch`` commands then omit it (U29).
@@ -126,8 +131,8 @@ class EnvironmentNodes:
         Args:
             node: The nodes to forget. The default is every node that no longer exists.
             remove: Delete the data. By default, the data is only listed.
-            remove_overrides: Also delete a node's data if the node has its own rules or raw overrides. By default, the
-                data of such nodes is kept.
+            remove_overrides: Also forget nodes that have their own rules or raw overrides. By default, a node with
+                overrides keeps its data. Requires ``remove``.
         """
         names = parse_names(node, "node")
         if remove_overrides and not remove:

@@ -213,9 +213,9 @@ class Overrides:
         Raw overrides are not included.
 
         Args:
-            name: The value of the file's ``name`` field. When the file is applied, its rules are marked as managed by
-                this name. The default is a random name, so that applying the file with ``prune`` never removes rules
-                that came from a different export.
+            name: The value of the file's ``name`` field. Applying the file labels its rules with this name, and
+                ``prune`` removes only rules that have the same label. The default is a random name, so that one
+                exported file cannot prune the rules of another.
             show_secrets: Write secrets in clear text. By default, they are replaced with references to environment
                 variables.
         """
@@ -289,9 +289,10 @@ class Overrides:
             expiring: Return only the rules that expire within this duration or by this date, including expired rules.
             show_secrets: Do not mask secrets.
             include_removed: Also return overrides that were removed or have expired, as ``RemovedOverride`` objects.
-                Such an override is listed until its removal has been synced and deployed.
-            refresh: Query Nailgun for the tasks that have run, instead of using the last stored result (U34). Overrides
-                can be reported as deployed only if both Nailgun and the Puppet manifests are available.
+                They disappear from the list once their removal has been synced and deployed.
+            refresh: Update the states from Nailgun's task history first. If false, the stored states are used (U34).
+                The ``deployed`` state requires both the Puppet manifests, which show the tasks that read a key, and
+                Nailgun, which shows whether those tasks have run.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         if refresh:

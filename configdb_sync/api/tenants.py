@@ -159,8 +159,8 @@ class Tenants:
         """Transfer data sources from one tenant to another in a single transaction.
 
         By default, all of the tenant's data sources are moved. The move is first recorded in the tenant registry and
-        then applied to ConfigDB. If the second step fails, the move remains in effect and the result reports the
-        failure.
+        then applied to ConfigDB. If ConfigDB cannot be updated, the destination tenant still becomes the owner, and the
+        result reports the failure. Call ``repair`` to finish the move.
 
         Args:
             tenant_id: The ID of the current owner.
@@ -223,10 +223,12 @@ class Tenants:
         """Permanently delete the tenants whose retention period has ended, including their data in ConfigDB.
 
         Args:
-            clock_is_right: Skip the check of the system clock.
+            clock_is_right: Confirm that the system clock is correct. A clock that is ahead would end retention periods
+                too early, so confirmation is required if the last change to any tenant appears to be at least a day
+                old.
 
         Raises:
-            SettingsError: The system clock may be wrong, so tenants could be purged too early.
+            SettingsError: Tenants are due to be purged, but the clock must first be confirmed with ``clock_is_right``.
         """
         session = self._session
         with self._open_registry() as registry, session.open_client() as client:
@@ -319,7 +321,8 @@ def render_policy_sample() -> str:
 def validate_policy_file(path: Path) -> dict[str, str]:
     """Validate an access policy file, and return its policy rules.
 
-    Raises ``SettingsError`` if the file is invalid or contains a rule that has no effect.
+    Raises ``SettingsError`` if the file is invalid or contains a policy rule that has no effect, such as a rule that no
+    API request uses.
     """
     from configdb_sync.infrastructure.policy import files, rules  # Imported lazily, because it loads oslo.policy.
 

@@ -104,7 +104,8 @@ class Workspace:
 
         1. The ``env`` setting.
         2. The environment of the nodes in the ``source`` directory, if they all belong to the same environment.
-        3. The known environment, if there is exactly one. Environments that were deleted in Fuel are not counted.
+        3. The only environment that exists in ConfigDB or has been synced. Environments that were deleted in Fuel are
+           not counted.
 
         Args:
             id: The environment's ID in Fuel.
@@ -156,7 +157,8 @@ class Workspace:
             digest: The ``unsafe_digest`` of a plan or report.
 
         Returns:
-            The number of approved changes, or None if no sync has withheld these changes yet.
+            The number of approved changes. If no sync has withheld changes with this digest yet, the number is unknown
+            and None is returned, but the approval is still recorded.
 
         Raises:
             SettingsError: The digest is malformed.

@@ -75,9 +75,14 @@ class ChangedKeyOutput(KeyedOutput, frozen=True):
 class ValueOutput(KeyedOutput, frozen=True):
     """The current and the planned value of a key or service option on a group of nodes. Secrets are masked.
 
-    The current value (``before``) and the planned value (``after``) each have a kind. A value is null unless its kind
-    is ``value`` or ``default``. The kind ``default`` means that the option is not set in its configuration file. The
-    kind ``fuel`` means that Fuel tasks will determine the value.
+    ``before_kind`` explains how to read the current value (``before``), and ``after_kind`` does the same for the
+    planned value (``after``):
+
+    * ``value``: the key is set to the given value.
+    * ``default``: the option is not set in its configuration file, so the service's default is given.
+    * ``absent``: the value is null because the key does not exist.
+    * ``unknown``: the value is null because it could not be determined.
+    * ``fuel``: the value is null because Fuel tasks will determine it.
     """
 
     key: list[str]
@@ -142,12 +147,14 @@ class FailedValueOutput(KeyedOutput, frozen=True):
 class RolloutPlanOutput(Struct, frozen=True):
     """The rollout plan, which describes the actions that ``deploy`` would take.
 
-    ``together`` explains why a node shares a batch with other members of its cluster. ``needs_tasks`` explains why a
-    node must run Fuel tasks. ``left_out`` explains why a node cannot be fully deployed or synced. All three are keyed
-    by node ID.
+    These fields are keyed by node ID:
 
-    ``restarts`` lists the daemons that will be restarted, by node ID. Nodes that could not be queried are omitted.
-    ``interruptions`` repeats the ``warnings`` about effects that cloud users may notice.
+    * ``together``: why the node shares a batch with other members of its cluster.
+    * ``needs_tasks``: why the node must run Fuel tasks, instead of only having its service options written.
+    * ``left_out``: why the node cannot be fully deployed or synced.
+    * ``restarts``: the daemons that will be restarted. Nodes that could not be queried are omitted.
+
+    ``interruptions`` is the subset of ``warnings`` that describes effects that cloud users might notice.
     """
 
     environment: int
@@ -204,8 +211,10 @@ class RolloutReportOutput(Struct, frozen=True):
     Each planned node appears in ``deployed``, ``rolled_back``, ``not_started`` or ``undeployed``. A node is in
     ``undeployed`` if its batch started but some of its keys were not deployed.
 
-    The keys in ``unfinished_keys`` remain blocked until a rollout succeeds. Unlike failed values, they can be deployed
-    without ``--retry``. ``syncs`` contains sync run IDs.
+    ``unfinished_keys`` and ``failed_values`` list changes that remain blocked until a rollout succeeds. To deploy the
+    ``unfinished_keys``, run ``deploy`` again. To deploy the ``failed_values``, you must also add ``--retry``.
+
+    ``syncs`` contains the run IDs of the rollout's syncs.
     """
 
     exit_code: int

@@ -54,7 +54,10 @@ class ResultWriter:
     brief: bool = False
 
     def check_report_path(self) -> None:
-        """Raise ``SettingsError`` if the report file cannot be written. Call this before making any change."""
+        """Raise ``SettingsError`` if the report file cannot be written.
+
+        Call this before the sync starts, so that a bad path is detected before anything is changed.
+        """
         if self.report_path is None:
             return
         detect_format(self.report_path)
@@ -203,11 +206,15 @@ def sync(
 
 
 class Watchdog:
-    """A context manager that terminates the process if the enclosed code hangs.
+    """A context manager that terminates the process if the enclosed code runs for longer than ``seconds``.
 
-    A sync can safely be killed at any time, but it must still print its report. After ``seconds``, a background thread
-    therefore calls ``on_timeout`` and ``cleanup``, and then exits with the code that ``on_timeout`` returned.
-    ``cleanup`` has a time limit, because it may also hang. If ``seconds`` is None, the watchdog is disabled.
+    When the time is up, a background thread takes these steps:
+
+    1. It calls ``on_timeout``, which lets a hung sync print its report.
+    2. It calls ``cleanup``, with a time limit in case the cleanup also hangs.
+    3. It ends the process with the exit code that ``on_timeout`` returned. A sync can safely be killed at any point.
+
+    If ``seconds`` is None, the watchdog is disabled.
     """
 
     def __init__(self, seconds: float | None, on_timeout: Callable[[], int], cleanup: Callable[[], None]) -> None:

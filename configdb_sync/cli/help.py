@@ -153,8 +153,10 @@ def set_hint_environment(environment_id: int | None) -> None:
 def add_options_to_suggestions(text: str) -> str:
     """Add the current ``--env``, ``--from`` and ``--manifests`` to the commands that ``text`` suggests.
 
-    An option is added only if the suggested command accepts it. ``--env`` is added even if the environment was inferred
-    from a directory or a variable, because the next command may be run without that directory or variable.
+    An option is added only if the suggested command accepts it.
+
+    ``--env`` is added even if the user did not type it, for example because the ID came from an environment variable.
+    The suggested command then also works in a shell in which the variable is not set.
     """
     context = click.get_current_context(silent=True)
     if context is None or "`" not in text:
@@ -320,17 +322,21 @@ def _must_be_unique(parameter: click.Parameter) -> bool:
 
 
 class EditGroup(CommandGroup):
-    """A group of commands that change values (R7).
+    """A group of commands that change data, and that reject a repeated single-value option (R7).
 
-    If an option takes a single value, these commands reject a second use of the option. Otherwise, one of the requested
-    changes would be silently ignored.
+    By default, click would accept ``--key a --key b`` and silently ignore ``a``, so only one of the two keys would be
+    changed.
     """
 
     command_class = _EditCommand
 
 
 class LazyGroup(CommandGroup):
-    """A group that imports a command only when it is used. Its help and completion come from ``table``."""
+    """A group that imports a command only when it is used.
+
+    The group's help and tab completion read the command list from ``table``, so they do not need to import the
+    commands.
+    """
 
     def __init__(self, *args: Any, table: CommandTable, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)

@@ -38,7 +38,7 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
 
 class RunRow(msgspec.Struct, tag_field="type", tag="run"):
-    """A sync run. The counts are null if the run has no report."""
+    """A sync run. Counts such as ``uploads`` and ``writes`` are null if no report was stored for the run."""
 
     id: str
     time: datetime
@@ -92,7 +92,11 @@ class VersionRow(msgspec.Struct):
 
 
 class BlockChangeRow(msgspec.Struct):
-    """A changed top-level key in a raw document. ``changes`` is null if the document versions were deleted."""
+    """A top-level key that was changed directly in a ConfigDB document, instead of through a rule.
+
+    ``changes`` is computed from the document's old and new versions. It is null if those versions have since been
+    deleted.
+    """
 
     data_source: str
     level: str
@@ -112,10 +116,10 @@ class RunDetailsOutput(RunRow):
 
 
 class ChangeDetailsOutput(ChangeRow):
-    """The details of a change, including the affected rules and top-level keys of raw documents. Secrets are masked.
+    """The details of a change: the affected rules, and the top-level keys that were edited directly in ConfigDB.
 
-    ``taken_over`` lists the rules that have the same value as before but a new owner. For example, an overrides file
-    becomes the owner of an existing rule by declaring it.
+    Secrets are masked. ``taken_over`` lists the rules whose owner changed while their value stayed the same. For
+    example, applying an overrides file makes the file the owner of any existing rule that it declares.
     """
 
     removed: tuple[Rule, ...]
@@ -185,7 +189,11 @@ def show_log(log: Log, output: TableOutput) -> None:
 
 
 def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> None:
-    """Print one run or change. Raises ``SettingsError`` if Markdown is requested but not available."""
+    """Print one sync run or change.
+
+    Only runs can be printed as Markdown. Raises ``SettingsError`` if the entry cannot be printed in the requested
+    format.
+    """
     if isinstance(details, RunDetails):
         _show_run(details, output)
         return

@@ -114,7 +114,11 @@ class RemovedNodeRow(msgspec.Struct):
 
 
 class ForgetOutput(msgspec.Struct):
-    """The nodes that no longer exist. ``forgotten`` is null unless --delete was given."""
+    """The output of ``node forget``.
+
+    ``nodes`` lists the nodes that no longer exist. ``forgotten`` lists the nodes whose data was deleted, or is null
+    without --delete.
+    """
 
     environment: int
     environment_gone: bool

@@ -201,7 +201,8 @@ def with_environment(
 ) -> Callable[[F], F]:
     """Like ``with_session``, but add an optional ``--env`` and pass an ``api.Environment`` as the first argument.
 
-    ``min_id=0`` allows environment 0, which exists only in ConfigDB. ``source=True`` adds an optional ``--from``.
+    ``min_id`` is the lowest ID that ``--env`` accepts. Fuel's IDs start at 1, but ConfigDB also allows 0.
+    ``source=True`` adds an optional ``--from``.
     """
 
     def decorate(function: F) -> F:
@@ -227,7 +228,7 @@ def _grouped_option(heading: str, *names: str, **attributes: Any) -> Callable[[F
 
 
 def target_option(*names: str, **attributes: Any) -> Callable[[F], F]:
-    """Return an option that selects what the command works on."""
+    """Return a click option that is listed under the "Target" heading in the help, such as ``--level``."""
     return _grouped_option(TARGET_HEADING, *names, **attributes)
 
 

@@ -172,7 +172,7 @@ def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -
 
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
-    """Like ``show_lines``, but also escape line breaks within a line. Honors ``--quiet``."""
+    """Like ``show_lines``, but escape embedded line breaks. With ``--quiet``, ``Note`` lines are omitted."""
     visible_lines = (line for line in lines if not (isinstance(line, Note) and is_quiet()))
     show_lines(map(sanitize_line, visible_lines), err=err)
 
@@ -249,7 +249,10 @@ def set_log_run_id(run_id: str) -> None:
 
 
 def create_progress() -> AbstractContextManager[ProgressListener]:
-    """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``."""
+    """Return a progress reporter: a bar if standard error is a terminal, and plain lines otherwise.
+
+    With ``--quiet``, the reporter prints nothing.
+    """
     return BarProgress() if can_show_bar() else contextlib.nullcontext(LineProgress())
 
 
@@ -309,7 +312,8 @@ class BarProgress:
 class GuardedStream(io.RawIOBase):
     """An output stream for a file descriptor. After a write fails, all further output is discarded.
 
-    A broken pipe is ignored. With ``raise_errors``, any other failure raises ``SettingsError``.
+    If ``raise_errors`` is true, the failed write raises ``SettingsError``. A broken pipe never raises an error, so that
+    a command still finishes when its output is piped to ``head``.
     """
 
     def __init__(self, descriptor: int, *, raise_errors: bool) -> None:
@@ -347,7 +351,10 @@ class GuardedStream(io.RawIOBase):
 
 
 def guard_standard_streams() -> None:
-    """Wrap the standard streams in ``GuardedStream``, unless they have already been replaced."""
+    """Wrap ``sys.stdout`` and ``sys.stderr`` in ``GuardedStream``, so that a closed pipe does not stop the command.
+
+    A stream that other code has already replaced, for example to capture the output, is left unchanged.
+    """
     for descriptor in (0, 1, 2):
         # Reopen closed descriptors. Otherwise, a database could be opened as descriptor 1, and output would corrupt it.
         with contextlib.suppress(OSError):

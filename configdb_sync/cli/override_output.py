@@ -274,7 +274,10 @@ def _format_rules(rules: Sequence[Rule], masker: Masker) -> str:
 
 
 def format_assignment(rule: Rule, masked_value: JsonOrAbsent, scope: str | None = None) -> str:
-    """Format a rule's key, value, scope and expiry time. If given, ``scope`` replaces the rule's scope text."""
+    """Format a rule's key, value, target nodes and expiry time.
+
+    Pass ``scope`` to replace the default description of the target nodes.
+    """
     value = "(removed)" if rule.remove else format_value(masked_value)
     source = f" in {rule.data_source}" if rule.data_source else ""
     expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""

@@ -29,8 +29,10 @@ def with_service_options(service: str, *, only_with: str | None = None, exclude:
 
     Args:
         service: The service's name in the ``services`` section.
-        only_with: The name of a flag. If set, options are filled in only when the user passes that flag.
-        exclude: An option that is never filled in, because it configures the systemd unit rather than the command.
+        only_with: The name of a flag that the user must pass for the options to be filled in. For example, ``watch``
+            uses the ``services`` section only with ``--service``.
+        exclude: An option that is never filled in. For example, the ``interval`` of ``watch`` in the settings file is
+            meant for systemd, not for the command.
     """
 
     def decorate(function: F) -> F:

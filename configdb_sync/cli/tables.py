@@ -100,8 +100,9 @@ class TableOutput:
         """Print a command's output in the selected format.
 
         Args:
-            output: The output object. The table and CSV formats show only the list in its ``Table.list_field``.
-            rows: Rows to show instead of that list, for output that is nested.
+            output: The output object. The table and CSV formats show only one of its fields: the list that
+                ``Table.list_field`` specifies.
+            rows: The rows for the table and CSV formats. Pass this if the rows are nested deeper in ``output``.
             empty_message: The message to print instead of an empty table in text format.
         """
         if self.format in DATA_FORMATS and not self.columns:
@@ -284,10 +285,11 @@ def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], available_widt
 
 
 def format_csv(headings: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
-    """Return CSV with quoted strings and bare numbers. Lists and mappings are compact JSON.
+    """Return CSV with quoted strings and unquoted numbers. Lists and mappings are encoded as compact JSON.
 
-    If a spreadsheet would evaluate a string as a formula, the string is escaped with a leading apostrophe. Strings that
-    already start with an apostrophe are escaped in the same way.
+    An apostrophe is prepended to a string such as ``=1+1``, so that spreadsheets do not evaluate it as a formula. A
+    string that already starts with an apostrophe receives a second one. Removing one leading apostrophe therefore
+    restores the original string in both cases.
     """
     buffer = io.StringIO()
     writer = csv.writer(buffer, quoting=csv.QUOTE_NONNUMERIC, lineterminator="\n")

@@ -133,8 +133,9 @@ def convert_databases(state: EncryptableState, *, decrypt: bool = False) -> Iter
 def drop_key(state: EncryptableState, key_id: str, *, force: bool = False) -> Path:
     """Move an unused key from the key file to a separate file, and return the new file's path (R8).
 
-    If a database is missing, empty or not encrypted with this key file, the settings may point to the wrong database.
-    In that case, the key is dropped only if ``force`` is true.
+    If the settings point to the wrong database, a key that is still needed would appear unused. As a precaution, each
+    database must therefore exist and contain data that is encrypted with this key file. ``force`` skips this
+    precaution.
 
     Raises:
         StateError: A database still needs the key, or may be the wrong database.

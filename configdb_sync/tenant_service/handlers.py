@@ -280,7 +280,8 @@ def _move_if_unchanged(request: Request[MoveQuery]) -> None:
 def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
     """Return the requested page of the audit trail.
 
-    If a tenant ID was reused after a purge, only operators see the entries of the purged tenant (T16).
+    A new tenant can reuse the ID of a purged tenant. The purged tenant's entries are then hidden from the new tenant,
+    but operators still see them (T16).
     """
     limit = request.context.limits.select_page_size(request.query.limit)
     page = request.context.registry.list_audit_entries(

@@ -95,12 +95,13 @@ def respond_conditionally(
 ) -> ApiResponse:
     """Respond to a GET or HEAD request, honoring its If-Match and If-None-Match headers.
 
-    Returns:
-        A 304 response if ``etag`` matches If-None-Match. Otherwise, the status is 204 for HEAD and 200 for GET. If
-            ``is_fresh`` is false, 203 replaces 200.
+    The first matching case applies:
 
-    Raises:
-        HTTPError: With status 412, if ``etag`` does not match If-Match.
+    - If the If-Match condition fails for ``etag``, raise ``HTTPError`` 412.
+    - If ``etag`` matches If-None-Match, return 304.
+    - For a HEAD request, return 204.
+    - If ``is_fresh`` is false, return the body with status 203, which tells the client that it may be stale.
+    - Otherwise, return the body with status 200.
     """
     if not request.conditions.passes_if_match(etag):
         raise http_error(412, "the resource does not match If-Match")

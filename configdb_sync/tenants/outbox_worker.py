@@ -242,7 +242,8 @@ class PurgeDelay:
 def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
     """Raise ``SettingsError`` if tenants are due to be purged but the system clock may be wrong.
 
-    The clock is considered suspect if it is at least one day ahead of the newest audit entry.
+    A clock that is ahead would end the retention period too early, and a purge cannot be undone. The operator must
+    therefore confirm the time if the newest audit entry appears to be at least one day old.
     """
     now = read_microseconds(clock)
     tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired_tenants(now).items() if retention)

@@ -153,8 +153,9 @@ def set_status(
 
     Args:
         run_id: The ID of the sync run that is processing the data sources.
-        expected_versions: The row versions that the status drivers read, keyed by data source name. If this is given,
-            rows that have changed since are skipped, and the stored run IDs are left unchanged.
+        expected_versions: The version of each data source's row before the status drivers were polled, keyed by name. A
+            row that has changed since is skipped, so that a newer status is not overwritten. If this argument is given,
+            ``run_id`` is ignored.
     """
     is_in_updates = sa.and_(RESOURCES.c.environment == environment_id, RESOURCES.c.name.in_(list(updates)))
     select_owners = (
@@ -240,7 +241,7 @@ def set_aggregate_status(
 ) -> None:
     """Store the status that the status drivers reported for a tenant or for one of its environments (S7).
 
-    Nothing is stored if the row has changed since it was read.
+    If the row has changed since ``owner`` was read, the reported status may be outdated, and is discarded.
     """
     table, tenant_number = (TENANTS, owner.number) if isinstance(owner, Tenant) else (HOLDINGS, owner.tenant)
     tenant = transaction.lock_tenants_by_number([tenant_number]).get(tenant_number)

@@ -70,8 +70,8 @@ def check_service_url(url: str) -> None:
 def find_proxy_problem(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:
     """Send the test requests, and return a description of the first problem, or None if all of them pass.
 
-    If ``check_proxy`` is false, check only that the web server does not decode request paths. Raises ``OSError`` if the
-    service is unreachable.
+    The service passes ``check_proxy=False`` to test itself at startup. This sends only the first request, which checks
+    that percent-encoded paths reach the application unchanged. Raises ``OSError`` if the service is unreachable.
     """
     for probe in _PROBES if check_proxy else _PROBES[:1]:
         status_line, headers, body = _send_request(host, port, probe.target, tls=tls)

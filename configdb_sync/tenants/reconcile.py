@@ -142,8 +142,8 @@ def purge_definitions(
 
     This also removes the secrets from the related sync records, and deletes the stored run reports.
 
-    A server may reuse definition IDs. A definition is therefore deleted only if it still has the expected name and
-    belongs to a tenant component in this environment.
+    ConfigDB may have reused a definition's ID for another data source since the purge was queued. A definition is
+    therefore deleted only if it still has the expected name and belongs to a tenant's component in this environment.
 
     Args:
         database: The state database.

@@ -122,7 +122,8 @@ class Resource(StatusRow):
     Attributes:
         holding: The row number of the ``EnvironmentHolding`` that contains the data source.
         definition: The ID of its resource definition in ConfigDB.
-        entered: The holding's version at the time when the data source was added to it.
+        entered: The holding's version at the time when the data source was added to it. This shows whether the data
+            source was part of an earlier move of the holding, and so whether its old URL must be redirected.
         run: The ID of the sync run that is processing the data source, if any.
     """
 

@@ -123,8 +123,8 @@ class StatusDriver:
 class SyncDriver(StatusDriver):
     """Reports the status that was recorded by syncs, and detects syncs that crashed (S8).
 
-    This driver always recomputes the status, ignoring the status that is passed in. If a later driver changes the
-    result, that change therefore lasts only until the next poll, unless the later driver repeats it.
+    This driver always recomputes the status, ignoring the status that is passed in. For example, an ERROR that another
+    driver reported in the previous poll is cleared, and that driver must report it again if the problem persists.
     """
 
     def __init__(self, services: DriverServices) -> None:

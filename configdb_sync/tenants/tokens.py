@@ -12,8 +12,7 @@ def derive_token(key: bytes, tenant: Tenant | None) -> str:
     token. A database never reuses a row number, and the creation time differs even if the database was rebuilt or
     restored.
 
-    If the token has been replaced, a slash and the replacement time are appended to the hashed text. This is
-    unambiguous, because tenant IDs cannot contain slashes.
+    The token also depends on the time when it was last replaced, so storing a new time invalidates the old token.
 
     If ``tenant`` is None, the result is a dummy token that is never issued. A request for an unknown tenant is
     therefore rejected in the same way as a request with a wrong token.

@@ -78,8 +78,9 @@ def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None 
 def disable_api(definitions: Mapping[str, ServiceDefinition]) -> ApiSetup:
     """Stop the server that ``enable_api`` started, and remove it from the Keystone catalog.
 
-    The TLS certificate is kept. If the settings file also enables the server, the server keeps running and remains in
-    the catalog. Raises ``SettingsError`` if the settings are invalid.
+    The TLS certificate is kept. The server can also be enabled in the settings file. This function does not override
+    that file, so in that case the server keeps running and remains in the catalog. Raises ``SettingsError`` if the
+    settings are invalid.
     """
     session = open_service_session()
     urls = list_api_urls(session.settings, session.master)

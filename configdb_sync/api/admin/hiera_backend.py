@@ -28,7 +28,8 @@ class BackendRemoval(msgspec.Struct, frozen=True):
         result: The outcome, such as ``removed`` or ``failed``. ``installed`` means that a dry run found the backend.
             ``skipped`` means that the node belongs to a different environment.
         paths: The files that were removed or, in a dry run, would be removed.
-        kept_config: The path of a manually written settings file, which is never removed.
+        kept_config: The path of the backend's settings file, if an operator wrote it by hand. The file is left on the
+            node, and is reported because it may contain a password.
         other_environment: The ID of the environment that a skipped node belongs to.
     """
 

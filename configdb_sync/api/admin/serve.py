@@ -66,7 +66,8 @@ class ServiceOptions:
     def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
         """Create a ``Bulkhead``, which limits how many of an endpoint's threads may call Keystone concurrently.
 
-        If the endpoint has several threads, one thread remains free for other work even when Keystone hangs (R4).
+        The limit is one less than ``threads``, so that one thread remains free for other work when Keystone hangs (R4).
+        With a single thread, the limit is 1.
         """
         return Bulkhead("Keystone", session.clock, max(1, self.threads - 1))
 

@@ -21,7 +21,7 @@ from configdb_sync.operations.findings.store import FindingStore
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
     """Query Nailgun to find out whether an environment was deleted, and store the result.
 
-    If Nailgun does not confirm whether the environment exists, the previously stored result is returned (R8). Raises
+    If Nailgun is not configured or the request fails, the previously stored result is returned (R8). Raises
     ``StateError`` if the state database cannot be used.
     """
     with closing(session.open_database()) as database:

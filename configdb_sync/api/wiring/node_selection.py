@@ -23,9 +23,11 @@ def select_node_ids(
 ) -> tuple[str, ...]:
     """Return the IDs of the selected nodes, or an empty tuple if all nodes are selected.
 
-    IDs in the selection are returned without validation. Names and roles are resolved through Nailgun if it is
-    configured. Without Nailgun, the current names and roles are read from every node's files. Set ``prefer_stored`` to
-    use the names and roles that the last sync stored instead, which is faster but may be out of date.
+    IDs in the selection are returned without validation. Names and roles are looked up in these places, in order:
+
+    1. Nailgun's node list, if Nailgun is configured.
+    2. The data from the last sync, if ``prefer_stored`` is true. This data may be out of date.
+    3. The current files of every node, which take longer to read.
 
     Raises ``UnknownNodeError``, ``AmbiguousNodeError``, or any error from ``open_source``.
     """

@@ -43,11 +43,14 @@ def check_option_edits(
 
 
 def check_reset_options(session: Session, tracker: DeploymentTracker, source: str | Path) -> None:
-    """Find overridden service options whose daemon Fuel may have restarted with a different value.
+    """Find overridden service options that a daemon might not have loaded during a Fuel deployment.
 
-    Each such option is marked as not deployed, and a finding is opened for it. The check must run right after Fuel's
-    last task. It cannot wait for the watcher, because the problem is no longer detectable once the configuration file
-    changes again.
+    Fuel's tasks can temporarily reset an option to its base value. A daemon that restarts at that moment keeps the base
+    value, even after the override is written to the file again. Each affected option is marked as not deployed, and a
+    finding is opened for it.
+
+    The check must run right after Fuel's last task. It compares the daemon's start time with the time of the file's
+    last change, so a later change to the file would hide the problem.
 
     The check is skipped if no option is deployed. It is also skipped during a rollout batch, which performs the same
     check itself. Raises ``ConfigDBSyncError`` on failure.

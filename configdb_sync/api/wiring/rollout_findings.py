@@ -22,7 +22,9 @@ _LOG = logging.getLogger(__name__)
 
 
 def find_interrupted_batch(session: Session, database: Database, environment_id: int) -> OpenBatch | None:
-    """Return the unfinished batch of a rollout that is no longer running, or None if there is no such batch.
+    """Return the batch that an interrupted rollout left unfinished, or None.
+
+    The batch of a rollout that is still running is not returned.
 
     Batches of noop rollouts are ignored, because they change nothing. Raises ``StateError`` if the state database
     cannot be used.
@@ -38,7 +40,7 @@ def find_interrupted_batch(session: Session, database: Database, environment_id:
 
 
 def check_interrupted_batch(session: Session, database: Database, environment_id: int) -> None:
-    """Record findings for an interrupted rollout batch, or resolve them if no such batch remains.
+    """Open findings if an interrupted rollout left an unfinished batch, and resolve them otherwise.
 
     Raises ``StateError`` if the state database cannot be used.
     """

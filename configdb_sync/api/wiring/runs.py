@@ -231,8 +231,12 @@ class SyncJob:
     def summarize_deployment(self, report: Report) -> DeploymentSummary | None:
         """Return a summary of which overridden keys are deployed.
 
-        The summary is built only after the ``post`` stage, or after a manual sync that changed overridden keys.
-        Otherwise, the result is None. Failures are only logged.
+        A summary is built in two cases:
+
+        - The sync ran as the ``post`` stage.
+        - The sync did not run as a stage, and it changed overridden keys.
+
+        In all other cases, the result is None. Errors are logged instead of being raised.
         """
         stage, environment_id = self._options.stage, self._options.environment
         if stage is not Stage.POST and (stage is not None or not report.changed_keys):

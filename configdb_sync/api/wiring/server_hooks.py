@@ -67,8 +67,8 @@ class SessionHooks:
     def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[list[str]]:
         """Lock the environment while the ``with`` block writes a document, and then record the write.
 
-        As with ``config override``, the write is added to the history and the rules are reapplied. The lock is needed
-        because the write could otherwise cause a failure in a stage that is syncing the same node. Raises
+        As with ``config override``, the write is added to the history and the rules are reapplied. Without the lock,
+        the document could change while a stage is syncing the same node, which could make the stage fail. Raises
         ``RequestError`` on failure.
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:

@@ -81,8 +81,9 @@ class Session:
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
         show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
             stored.
-        nailgun_timeout: A ``threading.Event`` that is shared by all Nailgun clients during a stage. The event is set
-            when any client times out (F8). Outside a stage, this attribute is None.
+        nailgun_timeout: A ``threading.Event`` that is shared by all Nailgun clients during a stage. After one request
+            has timed out, the event is set and all the clients stop sending requests, so that the stage does not wait
+            for Nailgun again (F8). Outside a stage, this attribute is None.
     """
 
     settings: Settings
@@ -269,7 +270,11 @@ class Session:
         return MASTER.list_node_ids(environment_id)
 
     def get_default_trust(self, url: str) -> Trust:
-        """Return the TLS trust settings for a server that has no CA file configured (U12)."""
+        """Return how to verify the TLS certificate of a server for which no CA file is configured (U12).
+
+        The Fuel master's web server is verified in the same way as Nailgun. Other servers are verified with the
+        system's CA certificates.
+        """
         # Imported lazily, because the module loads the `requests` library.
         from configdb_sync.fuel.nailgun.connect import get_nailgun_trust, is_master_web_server
 

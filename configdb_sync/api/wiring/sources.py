@@ -210,8 +210,9 @@ def _parse_recorded_source(location: str) -> str | Path | None:
 def find_last_source(session: Session, environment_id: int) -> str | Path:
     """Return the source of an environment's last sync.
 
-    Runs that did not sync any node are ignored. A sync from Nailgun cannot write to the nodes, so Nailgun is returned
-    only if no other source was recorded. Raises ``SettingsError`` if the environment was never synced.
+    Runs that did not sync any node are ignored. The ``nailgun`` source cannot write to the nodes, so an earlier sync
+    from MCollective or a directory is preferred to a later sync from Nailgun. Raises ``SettingsError`` if the
+    environment was never synced.
     """
     with closing(session.open_database()) as database:
         locations = RunStore(database, session.clock).list_sources(environment_id)

@@ -16,8 +16,8 @@ _LOG = logging.getLogger(__name__)
 def reject_other_tenant(session: Session, environment_id: int) -> None:
     """Raise ``SettingsError`` if ``--tenant`` or the ``tenant`` argument differs from the environment's owner.
 
-    No error is raised if the tenant was set in an environment variable, the settings file or the Fuel UI. Such a value
-    is a general default that the user did not choose for this particular command.
+    No error is raised if the tenant was set in an environment variable, the settings file or the Fuel UI. Those places
+    provide a default for all commands, so a mismatch does not mean that the user asked for the wrong tenant.
     """
     if _is_explicit(session.settings):
         _check_owner(session, environment_id)

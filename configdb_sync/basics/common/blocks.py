@@ -45,15 +45,16 @@ _MAX_EARLIER_BLOCKS = 4
 class BlockReader(Generic[T]):
     """A JSON parser that reuses the unchanged blocks of previously parsed objects.
 
-    Callers group similar objects into a *series*, such as the same data source on different nodes.
-    ``convert(key, block)`` is called only for blocks that are not in the cache for the series.
+    Callers group similar objects into a *series*, such as the same data source on different nodes. Each newly parsed
+    block is passed to ``convert(key, block)``, and the result is cached. If a later object in the series contains the
+    same block, the cached result is reused.
 
-    The cache holds the latest object of each series, up to ``max_cache_bytes`` of text in total. It also holds a few
-    large blocks from earlier objects. Those blocks are often needed again, because a sync alternates between nodes with
-    different roles or rules. Cached results depend only on the text, so they never become stale.
+    The cache holds the latest object of each series, up to ``max_cache_bytes`` of text in total. It also keeps a few
+    large blocks from earlier objects, so that a controller's blocks, for example, are still cached after a compute node
+    has been read. Cached results depend only on the text, so they never become stale.
 
-    Callers must serialize access with a lock. Otherwise, every thread would parse each new large block and hold a
-    separate copy.
+    Callers must use a lock so that only one thread reads at a time. Otherwise, every thread would parse each new large
+    block and hold a separate copy.
     """
 
     def __init__(self, convert: Callable[[str, Json], T], max_cache_bytes: int = _MAX_CACHE_BYTES) -> None:

@@ -67,7 +67,8 @@ def erase_digests(value: Json) -> Json:
     """Replace the placeholders in a masked value with placeholders that do not depend on the secrets (T17).
 
     Normally, equal secrets have equal placeholders, so a user who knows one password could see where else it is used.
-    Masked mapping keys are numbered by position, because they must remain unique.
+    This function turns every masked value into ``<masked 00000000>``. The keys of a mapping must remain unique, so a
+    masked key contains its position in the mapping instead of zeros.
     """
     if isinstance(value, dict):
         return {
@@ -97,8 +98,9 @@ class Masker:
 
     Attributes:
         secret_keys: Paths that are secret regardless of their names, such as the keys of sensitive rules.
-        secret_fields: Key paths of one or two segments. Any key whose path ends in these segments is secret, however
-            deeply it is nested. This is needed because Fuel repeats a node's attributes in several node lists.
+        secret_fields: Path endings, one or two keys long, that make a value secret at any depth. For example,
+            ``("bmc", "pin")`` matches every path that ends in ``bmc.pin``. Only the ending is compared because Fuel
+            repeats a node's attributes under several different paths.
         secret_values: Strings that are secret wherever they occur.
         show_secrets: Whether to disable masking.
     """
@@ -125,9 +127,9 @@ class Masker:
     def with_secrets_in(self, documents: Iterable[Document]) -> Masker:
         """Return a masker that also remembers the secrets in ``documents``, and masks them wherever they appear.
 
-        The new masker detects copies of these secrets under other keys. It also remembers where each secret is stored.
-        For example, after seeing ``{name: db_password, value: x}``, it masks ``value`` even if ``name`` is not
-        displayed.
+        The new masker detects copies of these secrets under other keys. It also remembers the path of each secret. For
+        example, in ``{name: db_password, value: x}``, only ``name`` shows that ``x`` is a secret. Remembering the path
+        keeps ``x`` masked when ``value`` is later displayed alone.
         """
         if self.show_secrets:
             return self

@@ -109,8 +109,8 @@ def format_extra_component_name(data_source: str, environment_id: int) -> str:
     """Return the name of a ConfigDB component that holds a single, newly added data source (F8).
 
     A component is a group of data sources. Some servers cannot modify an existing component, so each new data source
-    needs its own. The component name contains a digest of the data source name, because the full name could exceed the
-    length limit.
+    needs its own. To stay within the length limit, the component is named after a digest of the data source name:
+    ``/configdb-sync/extra-<digest>/<environment>``.
     """
     digest = hashlib.sha256(data_source.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"/configdb-sync/extra-{digest}/{environment_id}"
@@ -130,7 +130,8 @@ def parse_level_path(path: str) -> LevelPath:
 def natural_sort_key(name: str) -> tuple[tuple[str | tuple[int, str], ...], str]:
     """Return a sort key that orders numbers by value, so that ``2`` comes before ``10``.
 
-    Numbers sort before other names. ``07`` and ``7`` have different sort keys.
+    Numbers sort before other names. Names with the same numeric value, such as ``07`` and ``7``, never tie, so their
+    order does not depend on the input order.
     """
     chunks = _DIGITS.split(name)
     return tuple(_numeric_sort_key(chunk) if index % 2 else chunk for index, chunk in enumerate(chunks)), name

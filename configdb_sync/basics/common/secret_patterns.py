@@ -126,15 +126,15 @@ def is_generated_word(text: str) -> bool:
 
 
 def may_be_secret(key: str) -> bool:
-    """Return whether a mapping key might itself be a secret. Such keys must not be suggested in hints."""
+    """Return whether a mapping key might itself be a secret. If so, hints must not suggest the key."""
     return is_generated_word(key) or next(iter_secrets_in_text(key), None) is not None
 
 
 def is_distinctive(secret: str) -> bool:
     """Return whether a secret is unusual enough that any other occurrence of the string must be a copy.
 
-    For example, the password ``admin`` is not distinctive. Masking the user name ``admin`` with the same placeholder
-    would reveal the password.
+    For example, the password ``admin`` is not distinctive, because ``admin`` is also a common user name. If both were
+    masked with the same placeholder, anyone who knows the user name could deduce the password.
     """
     return _COMMON_VALUE.fullmatch(secret) is None
 

@@ -25,7 +25,10 @@ def match_duration(text: str) -> timedelta | None:
 
 
 def parse_duration(text: str, name: str) -> timedelta:
-    """Parse a positive duration. Raises ``SettingsError``, using ``name`` to describe the value."""
+    """Parse a positive duration, such as ``8h``.
+
+    Invalid input raises ``SettingsError``. ``name`` is the option or setting to mention in the error message.
+    """
     if duration := match_duration(text):
         return duration
     raise SettingsError(f"{name} {text!r} is not a valid duration", hint=f"give a unit, as in {DURATION_EXAMPLES}")
@@ -34,8 +37,8 @@ def parse_duration(text: str, name: str) -> timedelta:
 def parse_past_time(value: str | date | timedelta, name: str, now: datetime) -> datetime:
     """Parse a point in the past, given as a duration before ``now`` or as a month, date or time.
 
-    A month or date resolves to the start of that period. Invalid input raises ``SettingsError``, whose message refers
-    to the value as ``name``.
+    A month or date resolves to the start of that period. Invalid input raises ``SettingsError``. ``name`` is the option
+    or setting to mention in the error message.
     """
     return _parse_time(value, name, now, is_future=False)
 
@@ -44,7 +47,7 @@ def parse_future_time(value: str | date | timedelta, name: str, now: datetime | 
     """Parse a point in the future, given as a duration after ``now`` or as a month, date or time.
 
     A month or date resolves to the end of that period. If ``now`` is None, durations are rejected. Invalid input raises
-    ``SettingsError``, whose message refers to the value as ``name``.
+    ``SettingsError``. ``name`` is the option or setting to mention in the error message.
     """
     return _parse_time(value, name, now, is_future=True)
 

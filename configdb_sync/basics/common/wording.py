@@ -18,7 +18,10 @@ def format_count(count: int, noun: str) -> str:
 
 
 def format_node_ids(node_ids: Sequence[str]) -> str:
-    """Return ``node 7`` or ``nodes 1, 2, ... (12)``."""
+    """Format node IDs for a message, such as ``node 7`` or ``nodes 1, 2``.
+
+    A list of more than ten IDs is cut off, and ends with the total number in parentheses.
+    """
     return f"node{'' if len(node_ids) == 1 else 's'} {format_names(node_ids)}"
 
 
@@ -28,7 +31,10 @@ def append_node_ids(node_ids_by_line: Mapping[str, Sequence[str]]) -> list[str]:
 
 
 def group_by_line(node_lines: Iterable[tuple[str, str]]) -> list[str]:
-    """Group ``(node ID, line)`` pairs by line, and return each distinct line followed by its node IDs."""
+    """Merge identical output lines from different nodes.
+
+    For example, the pairs ``("1", "offline")`` and ``("2", "offline")`` become the line ``offline (nodes 1, 2)``.
+    """
     node_ids_by_line = defaultdict(list)
     for node_id, line in dict.fromkeys(node_lines):
         node_ids_by_line[line].append(node_id)

@@ -84,7 +84,7 @@ class ChunkCache(Generic[T]):
     """A cache for top-level chunks, with a fixed limit for small chunks and a growable limit for large chunks.
 
     A chunk is the YAML text of a top-level key and its value. Every node has some small chunks that no other node
-    shares. Without their own limit, these chunks would accumulate until they filled the cache.
+    shares. With a single limit, the small chunks would fill the cache even though other nodes cannot reuse them.
     """
 
     def __init__(self, max_cost: int) -> None:
@@ -109,9 +109,11 @@ class ChunkCache(Generic[T]):
 class KeyEntry:
     """A parsed top-level key.
 
-    ``json_member`` is the JSON text ``"key":value``. ``marks`` records Ruby types that JSON cannot represent, such as
-    Symbols, in the form ``{"key": KIND, "value": MARKS}`` (see ``type_marks``). It is None if the entry contains no
-    such types.
+    ``json_member`` is the JSON text ``"key":value``.
+
+    ``marks`` records Ruby types that JSON cannot represent. For example, it is ``{"key": "symbol", "value": "date"}``
+    if the key is a Symbol and its value is a date (see ``type_marks``). It is None if the key and the value use only
+    JSON types.
     """
 
     key: str

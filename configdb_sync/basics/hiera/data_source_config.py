@@ -64,8 +64,13 @@ PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
 def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequence[Json]) -> tuple[DataSource, ...]:
     """Return a node's data sources.
 
-    The list starts with the defaults for ``layout``. The entries from the Fuel plugin's settings are applied first,
-    followed by ``entries``. Raises ``SettingsError`` for an invalid entry.
+    The list is built in three steps, each of which can change the result of the previous step:
+
+    1. Start with the defaults for ``layout``.
+    2. Apply this plugin's ``data_sources`` setting from Fuel, which is read from ``facts``.
+    3. Apply ``entries``.
+
+    Raises ``SettingsError`` for an invalid entry.
     """
     plugin_entries: Json = facts
     for key in PLUGIN_ENTRIES_KEY:
@@ -83,8 +88,10 @@ def apply_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -
 
     - An entry without a path uses its name as the path.
     - An entry for an existing data source changes the path but not the position in the list.
-    - ``-name`` removes a data source. Fuel 9 and Fuel 10 nodes share the setting but have different default data
-      sources. It is therefore not an error to remove a default that exists only in the other Fuel version.
+    - ``-name`` removes a data source. An unknown name is an error.
+
+    The default data sources of both Fuel 9 and Fuel 10 can always be given as ``-name``, even if they are not in
+    ``base_sources``. This lets one setting work for nodes of both versions.
 
     Raises ``SettingsError`` if an entry is malformed, duplicates a name or path, or has a name that ConfigDB does not
     allow.

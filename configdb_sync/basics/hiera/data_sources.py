@@ -115,7 +115,7 @@ class NodeMap:
         sources: File paths by data source name. Explicitly declared data sources are included even if their files are
             missing. For a wildcard such as ``plugins/*``, only existing files are included.
         undeclared: The files that do not belong to any data source.
-        errors: Errors by path, for files that match a wildcard but cannot be data sources.
+        errors: Errors by path, for files that match a wildcard but whose names cannot be used as data source names.
         notes: The reason why a declared data source has no path on this node, by data source name.
         families: The directories that wildcards cover.
         declared: The names of all declared data sources.
@@ -159,10 +159,12 @@ def map_data_sources_to_files(
 ) -> NodeMap:
     """Map data sources to a node's files.
 
-    If two declared data sources expand to the same path, the file is assigned to the data source with fewer
-    placeholders. If both have the same number, the path with more literal characters is preferred, and after that the
-    data source that was declared first. A declared data source always takes precedence over a wildcard such as
-    ``plugins/*``.
+    A file can belong to only one data source. If several match the same file, these preferences are applied in order:
+
+    1. A data source that is declared by name, rather than by a wildcard such as ``plugins/*``.
+    2. The path with the fewest placeholders, such as ``%{fqdn}``.
+    3. The path with the most characters outside placeholders.
+    4. The data source that was declared first.
     """
     names_by_path: dict[str, str] = {}
     notes: dict[str, str] = {}

@@ -78,8 +78,8 @@ class HieraDocument:
     def get_type_marks(self) -> Mapping[str, Json]:
         """Return a description of the Ruby types that JSON cannot represent, such as Symbols, by top-level key.
 
-        Each entry has the form ``{"key": KIND, "value": MARKS}`` (see ``type_marks``). Keys without such types are
-        omitted.
+        For example, the entry ``{"key": "symbol", "value": "date"}`` means that the key is a Symbol and its value is a
+        date (see ``type_marks``). There is no entry if a key and its value use only JSON types.
         """
         return {key: entry.marks for key, entry in self._entries.items() if entry.marks is not None}
 

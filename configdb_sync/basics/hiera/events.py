@@ -57,8 +57,8 @@ class TagError(ScalarError):
 class ScalarCache:
     """A thread-safe cache of resolved unquoted scalars. Most files contain the same few thousand scalars.
 
-    The ``builder`` module looks up every scalar in ``values``. For speed, ``values`` is a plain dict that is cleared
-    when it is full.
+    The ``values`` attribute maps a scalar's text to its Ruby value. The ``builder`` module reads it for every scalar,
+    so lookups must be fast. It is therefore a plain dict instead of an LRU cache, and is emptied when it is full.
     """
 
     def __init__(self) -> None:

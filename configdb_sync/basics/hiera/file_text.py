@@ -69,7 +69,10 @@ class FileText:
         return "".join([self.head, *texts_and_gaps, self.tail])
 
     def find_section_indexes(self, key: str) -> list[int]:
-        """Return the indexes of the sections that define ``key``. For a duplicate key, the last section applies."""
+        """Return the indexes of the sections that define ``key``.
+
+        A key that is repeated in the file has several sections. Ruby uses the value from the last section.
+        """
         return [index for index, section in enumerate(self.sections) if section.key == key]
 
     def replace_sections(self, texts_by_index: dict[int, str]) -> FileText:
@@ -80,7 +83,10 @@ class FileText:
         return replace(self, sections=tuple(sections))
 
     def append_section(self, key: str, text: str) -> FileText:
-        """Return a copy with a key appended. The copy ends with a newline unless the original lacks one."""
+        """Return a copy with a key appended.
+
+        If the file's last line has no trailing newline, the new last line is also written without a newline.
+        """
         last_gap = self.sections[-1].gap if self.sections else self.head
         newline = self.style.newline
         if last_gap.endswith("\n") or not (last_gap or self.sections):

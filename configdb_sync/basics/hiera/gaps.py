@@ -20,16 +20,15 @@ _LITERAL_PREFIX = re.compile(r"(?:[\w:-](?![?*{]))*")
 
 @dataclass(frozen=True)
 class HierarchyGap:
-    """A part of a node's Hiera hierarchy that configdb-sync cannot evaluate.
+    """A part of a node's Hiera hierarchy that configdb-sync cannot evaluate, such as an unreadable file.
 
     Attributes:
         description: A phrase that explains which part is not evaluated, and why. It never contains Hiera values.
         position: The number of evaluated data sources that Hiera reads before this part.
         keys: The top-level keys in this part, or None if they are unknown.
-        unread_file: The path of the file, if the gap is a file that Hiera definitely reads but whose values are
-            unknown.
-        data_source: The name of the data source, if the gap is a data source that Hiera may or may not read. Its values
-            are available.
+        unread_file: A file path. It is set if Hiera reads the file, but the file's values are unknown.
+        data_source: A data source name. It is set if the data source's values are known, but it is uncertain whether
+            Hiera reads them.
     """
 
     description: str
@@ -39,7 +38,11 @@ class HierarchyGap:
     data_source: str | None = None
 
     def may_affect(self, search_depths: Mapping[str, int]) -> bool:
-        """Return whether this gap could change a lookup's result, given the lookup's ``HieraResult.search_depths``."""
+        """Return whether this unevaluated part of the hierarchy could change the result of a lookup.
+
+        The result could change if the search for a key reached this part, and this part might contain the key.
+        ``search_depths`` comes from the lookup's ``HieraResult``.
+        """
         return any(
             self.position <= depth and (self.keys is None or key in self.keys) for key, depth in search_depths.items()
         )
@@ -48,8 +51,8 @@ class HierarchyGap:
 def describe_lookup_options(layers: Sequence[Layer], keys: Collection[str], merge: MergeStrategy) -> Iterator[str]:
     """Yield a warning for each document whose ``lookup_options`` could affect the lookup of any of the ``keys``.
 
-    configdb-sync ignores ``lookup_options``. No warning is needed if the options merely select the same strategy as the
-    ``merge`` argument.
+    configdb-sync ignores ``lookup_options``, but Puppet 4.9 and later apply them, and might therefore find a different
+    value. Options that merely select the same strategy as ``merge`` make no difference, so they do not cause a warning.
     """
     plain_options = ({"merge": merge.value}, {"merge": {"strategy": merge.value}})
     for layer in layers:

@@ -26,9 +26,10 @@ _INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
 
 class HieraLevel(NamedTuple):
-    """A hierarchy level, interpolated with one node's variables.
+    """One entry of the hierarchy in ``hiera.yaml``, with a node's variables filled in.
 
-    ``parts`` contains literal text at even indexes and unresolved ``%{...}`` expressions at odd indexes.
+    ``parts`` alternates between literal text and the expressions that could not be filled in, for example
+    ``("module/", "%{calling_module}", "")``.
     """
 
     template: str
@@ -39,7 +40,7 @@ class HieraLevel(NamedTuple):
 
     @property
     def is_resolved(self) -> bool:
-        """Whether the level's file is known."""
+        """Whether every ``%{...}`` expression in this level's path has been replaced with a value."""
         return len(self.parts) == 1
 
     @property
@@ -57,9 +58,10 @@ class HieraLevel(NamedTuple):
         return None if _INVALID_PATH.search(path) else path + SUFFIX
 
     def may_read(self, file: str) -> bool:
-        """Return whether this level could refer to ``file``.
+        """Return whether Hiera might read ``file`` for this entry of ``hiera.yaml``.
 
-        If ``file`` ends in a slash, return whether the level could refer to any file in that directory.
+        An unresolved ``%{...}`` expression matches any text. If ``file`` ends in a slash, return whether Hiera might
+        read any file in that directory.
         """
         if file.endswith("/"):
             return self.parts[0].startswith(file) or (not self.is_resolved and file.startswith(self.parts[0]))
@@ -80,15 +82,15 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
 
     Attributes:
         levels: Path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. Empty if unknown.
-        notes: Messages about the parts of ``hiera.yaml`` that lookups ignore.
+        notes: Messages about the parts of ``hiera.yaml`` that configdb-sync ignores.
         version: The format version of ``hiera.yaml``.
         hash_merge: The merge strategy that ``hiera_hash`` uses.
-        merge_notes: Messages about the deep merge options that lookups ignore.
-        unread_files: Files that Hiera may read but whose values are unknown, because they are not data sources or were
-            unreadable.
+        merge_notes: Messages about the deep merge options that configdb-sync ignores.
+        unread_files: Files that Hiera might read but whose values are unknown, because they are not data sources or
+            were unreadable.
         option_types: The Puppet resource types, such as ``nova_config``, for the service configuration files on the
-            node. They are stored with the hierarchy because the types and the hierarchy together determine where an
-            override is written (F10).
+            node. They are not part of ``hiera.yaml``. They show which services the node has, so that overrides for
+            other services can be skipped (F10).
     """
 
     levels: tuple[str, ...]
@@ -104,9 +106,9 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
         return [HieraLevel(level, tuple(split_template(level, scope))) for level in self.levels]
 
     def with_rejection(self, error: DocumentError) -> Hierarchy:
-        """Return a copy of this hierarchy to use in place of a node's unusable ``hiera.yaml``.
+        """Return a copy of this hierarchy with a note that the node's ``hiera.yaml`` is ignored due to ``error``.
 
-        The copy has a note that explains why the file is ignored.
+        Callers use the copy as a fallback when they cannot parse the node's ``hiera.yaml``.
         """
         return msgspec.structs.replace(self, notes=(f"the whole file is ignored: {error.message}",))
 

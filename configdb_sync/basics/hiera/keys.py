@@ -50,8 +50,10 @@ class KeyedOutput(msgspec.Struct, frozen=True, kw_only=True):
 def parse_option_key(text: str) -> KeyPath | None:
     """Parse ``FILE:SECTION/OPTION`` into a key path, or return None if the text does not use this syntax.
 
-    The text may end in ``.ensure`` or ``.secret``. Raises ``SettingsError`` if the file is unknown or the option is
-    malformed.
+    For example, ``nova.conf:DEFAULT/debug`` becomes ``("configuration", "nova_config", "DEFAULT/debug", "value")``. If
+    the text ends in ``.ensure`` or ``.secret``, the path ends in that Puppet parameter instead of in ``value``.
+
+    Raises ``SettingsError`` if the file is unknown or the option is malformed.
     """
     if not (match := _OPTION_KEY.fullmatch(text)):
         return None
@@ -101,7 +103,10 @@ def format_option_key(path: Sequence[str]) -> str | None:
 
 
 def get_option_title(path: Sequence[str]) -> str | None:
-    """Return ``SECTION/OPTION`` if a path leads to the value of a service option."""
+    """Return the ``SECTION/OPTION`` part of the key path ``configuration.TYPE.SECTION/OPTION.value``.
+
+    Returns None for a path of any other form.
+    """
     match path:
         case [root, _resource_type, title, "value"] if root == CONFIGURATION_KEY:
             return title

@@ -35,7 +35,11 @@ def is_caller_specific(data_source: str) -> bool:
 
 
 def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]:
-    """Return a node's file layout and facts. ``documents`` is keyed by data source. Raises ``NodeError``."""
+    """Return the layout of a node's ``/etc/hiera`` (Fuel 9 or 10), and facts such as the node's ID.
+
+    ``documents`` is keyed by data source. Raises ``NodeError`` if a document that identifies the node, such as
+    ``astute``, is missing or has invalid facts.
+    """
     base_files = {name + SUFFIX: documents[name] for name in BASE_SOURCES if documents.get(name)}
     layout = detect_layout(base_files)
     return layout, extract_facts(layout, base_files)
@@ -103,7 +107,7 @@ class NodeSettings:
 
     @property
     def documents(self) -> dict[str, Document]:
-        """The effective data by data source, whether Hiera reads it or not."""
+        """The effective data of each data source, including the data sources that Hiera does not read."""
         return {layer.name: layer.document for layer in self.all_layers}
 
     def select_key(self, key: str) -> dict[str, Document]:
@@ -219,9 +223,8 @@ class LayerBuilder:
     ) -> NodeSettings:
         """Arrange all of a node's files in Hiera's lookup order, including files that are not data sources.
 
-        Raises ``NodeError``.
-
-        Paths are relative to ``/etc/hiera``.
+        Paths are relative to ``/etc/hiera``. Raises ``NodeError`` if the node cannot be identified from a file such as
+        ``astute.yaml``.
         """
         layout = detect_layout(files)
         facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})

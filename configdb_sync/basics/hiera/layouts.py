@@ -31,10 +31,13 @@ class Layout(Enum):
 
 
 def detect_layout(paths: Collection[str]) -> Layout:
-    """Detect a node's layout from its file paths, including unreadable files. Raises ``NodeError``.
+    """Detect whether a node's ``/etc/hiera`` has the Fuel 9 or the Fuel 10 layout.
 
-    If the files of both layouts exist, the Fuel 9 layout is chosen. Fuel 10 never creates ``/etc/hiera/astute.yaml``,
-    but a Fuel 9 plugin may write a ``node.yaml``.
+    ``paths`` lists the node's files, including unreadable files. ``astute.yaml`` indicates Fuel 9, and ``node.yaml``
+    together with ``cluster.yaml`` indicates Fuel 10. Raises ``NodeError`` if neither layout matches.
+
+    If both layouts match, the result is Fuel 9. This is because Fuel 10 never creates ``/etc/hiera/astute.yaml``,
+    whereas a Fuel 9 plugin might write a ``node.yaml``.
     """
     for layout in Layout:
         if all(path in paths for path in layout.base_files):
@@ -49,7 +52,10 @@ def detect_layout(paths: Collection[str]) -> Layout:
 
 
 def would_change_layout(path: str, layout: Layout) -> bool:
-    """Return whether creating a file at ``path`` would change the node's detected layout."""
+    """Return whether creating a file at ``path`` would change the result of ``detect_layout``.
+
+    For example, creating ``astute.yaml`` would make a Fuel 10 node look like a Fuel 9 node.
+    """
     return detect_layout({*layout.base_files, path}) is not layout
 
 
@@ -73,11 +79,12 @@ class NodeFacts:
 
 
 def extract_facts(layout: Layout, documents: Mapping[str, Document]) -> NodeFacts:
-    """Return a node's facts from its base documents, keyed by path.
+    """Read a node's facts from files such as ``astute.yaml``. ``documents`` is keyed by file path.
 
-    ``deployment_id`` and ``uid`` are required, and may be integers or strings. ``fqdn`` and ``hostname`` are optional.
-    As in Facter, ``hostname`` defaults to the first label of ``fqdn``. Raises ``NodeError`` if a base document is
-    missing, if a required fact is missing, or if one of these facts is invalid.
+    ``deployment_id`` and ``uid`` are required, and can be integers or strings. ``fqdn`` and ``hostname`` are optional.
+    As in Facter, ``hostname`` defaults to the first label of ``fqdn``.
+
+    Raises ``NodeError`` if one of ``layout.base_files`` or a required fact is missing, or if a fact is invalid.
     """
     scope: dict[str, Json] = {}
     for path in reversed(layout.base_files):

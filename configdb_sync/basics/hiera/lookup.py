@@ -1,9 +1,10 @@
 """Hiera lookups: layer order, merge strategies, dotted keys and interpolation (U24).
 
-Lookups behave like Puppet's ``lookup`` function. For a single value, Hiera 3 behaves the same way. For a dotted key
-such as ``rabbit.user``, the root key (``rabbit``) is looked up and merged first. The rest of the key (``user``) is then
-read from the merged value. ``deep`` corresponds to ``hiera_hash`` with ``merge_behavior: deeper``, which Fuel's
-``hiera.yaml`` sets.
+Lookups behave like Puppet's ``lookup`` function. For a dotted key such as ``rabbit.user``, the root key (``rabbit``) is
+looked up and merged first. The rest of the key (``user``) is then read from the merged value.
+
+The ``deep`` merge strategy corresponds to Hiera 3's ``hiera_hash`` function with ``merge_behavior: deeper``, which is
+the setting in Fuel's ``hiera.yaml``.
 """
 
 from __future__ import annotations
@@ -68,15 +69,15 @@ class Layer:
 
 @dataclass(frozen=True)
 class HieraResult:
-    """The result of a lookup.
+    """The result of a lookup in a list of documents (layers).
 
     Attributes:
-        layers: The indexes of all layers that contain the root key. With ``MergeStrategy.FIRST``, only the first of
-            these layers supplies the value.
+        layers: The indexes of all layers that contain the top-level key. With ``MergeStrategy.FIRST``, only the first
+            of these layers supplies the value.
         unknown_variables: The variables that were not in the scope, and were interpolated as empty strings.
-        search_depths: How far down the hierarchy each key was searched for. This covers the root key and every key that
-            was looked up during interpolation. The depth is the index of the layer at which the search stopped, or the
-            number of layers if it did not stop early.
+        search_depths: Maps each top-level key to the index of the layer at which the search for it stopped. If the
+            search did not stop early, the value is the number of layers. Besides the requested key, the mapping
+            includes keys that were looked up for expressions such as ``%{hiera('x')}``.
     """
 
     exists: bool
@@ -122,9 +123,10 @@ def lookup(
 
 
 def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
-    """Interpolate the variables in ``scope``, and split the text at the expressions that cannot be resolved.
+    """Fill in the variables from ``scope``, and split the text at the ``%{...}`` expressions that remain.
 
-    The result contains literal text at even indexes and the unresolved ``%{...}`` expressions at odd indexes.
+    The result alternates between literal text and unresolved expressions. For example, if ``x`` is not in ``scope``,
+    ``a/%{x}/b`` becomes ``["a/", "%{x}", "/b"]``.
     """
     parts, previous_end = [""], 0
     for match in _iter_expressions(text):

@@ -1,7 +1,11 @@
 """Read and write the *marker*, a comment line that is present in a Hiera file while it contains overrides (U36).
 
-A manual edit normally preserves the marker, whereas a program that regenerates the file removes it. The marker lists
-the overridden keys, without their values, so that the overrides can be identified even if the sync records are lost.
+The marker has two purposes:
+
+* It helps a sync to tell who changed the file. A person who edits the file normally leaves the comment in place,
+  whereas a program that regenerates the file removes it.
+* It lists the overridden keys, without their values, so that the overrides can be identified even if the sync records
+  are lost.
 """
 
 from __future__ import annotations
@@ -18,13 +22,14 @@ _PREFIX = b"# Overridden by configdb-sync (keep this line): "
 
 
 class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The overridden keys that are listed in a file's marker comment.
+    """The overridden keys that are listed in the comment that a sync adds to a Hiera file.
 
     Attributes:
         changed: The keys whose base value was changed or removed by an override.
         added: The keys that were added by an override.
-        unknown: The keys whose base value is uncertain, because Fuel may have set the same value as the override in the
-            meantime. The base value from before the override must not be restored automatically.
+        unknown: The keys whose base value is uncertain. For example, an override changed a key from 1 to 2, but Fuel
+            might since have set it to 2 as well. Restoring 1 could undo Fuel's change, so it must not happen
+            automatically.
     """
 
     changed: tuple[KeyPath, ...] = ()

@@ -29,7 +29,7 @@ class OptionFile(NamedTuple):
     def is_paste(self) -> bool:
         """Whether this is a Paste Deploy file, such as ``api-paste.ini``.
 
-        A service declares its valid oslo.config options, but it has no such list for the contents of a Paste file.
+        The option names in a Paste file cannot be validated, because a service declares only its oslo.config options.
         """
         return self.path.endswith("paste.ini")
 

@@ -28,12 +28,12 @@ class PathTemplate:
 
     @property
     def facts(self) -> tuple[str, ...]:
-        """The names of the facts, in order."""
+        """The names of the facts in the template's placeholders, from left to right."""
         return self.parts[1::2]
 
     @property
     def literal_length(self) -> int:
-        """The number of literal characters."""
+        """The number of characters in the template, excluding its ``%{...}`` placeholders."""
         return sum(map(len, self.parts[::2]))
 
     def __str__(self) -> str:

@@ -231,8 +231,10 @@ def parse_time(text: str) -> RubyScalar | None:
 
     As in Ruby, days past the end of the month, hour 24 and second 60 roll over. For example, April 31 becomes May 1.
 
-    Raises ``ScalarError`` if a day past the end of the month is combined with a UTC offset, or if the year is outside
-    the ISO range of 1 to 9999.
+    Raises ``ScalarError`` in two unsupported cases:
+
+    * The string has both a UTC offset and a day past the end of the month, such as April 31.
+    * The year is outside the ISO range of 1 to 9999.
     """
     match = _TIME_FIELDS.fullmatch(text)
     if match is None:

@@ -44,9 +44,9 @@ def decode(raw: bytes) -> str:
 
 
 def add_symlink_hint(error: UnreadableDocumentError, text: str) -> UnreadableDocumentError:
-    """Return ``error``, with a hint about symbolic links if the file's text consists only of a path.
+    """Add a hint to ``error`` if the file's entire text is a path, and return the error.
 
-    Such a file may be a symbolic link that was copied as a regular file.
+    The hint explains a possible cause: a symbolic link was copied as a regular file that contains the link's target.
     """
     if len(text) < 4096 and _PATH.fullmatch(text):
         error.hint = "the file contains only a path; it may be a symbolic link that was copied as a regular file"
@@ -79,10 +79,11 @@ class BlockBody:
 
 
 class DocumentSplitter:
-    """A thread-safe splitter that divides documents into top-level chunks and caches the large chunks (U13).
+    """A thread-safe splitter that divides YAML text into chunks at its top-level keys (U13).
 
-    When a cached chunk occurs again, the splitter returns the same string object without searching it for boundaries.
-    Python stores a string's hash in the object, so later cache lookups do not need to rehash the chunk either.
+    Large chunks are cached. If another document contains the same chunk, the splitter returns the cached string object
+    instead of scanning the text for keys again. Reusing the object also speeds up later dictionary lookups, because
+    Python computes the hash of each string object only once.
     """
 
     def __init__(self) -> None:

@@ -60,7 +60,8 @@ def key_to_json(key: str | RubyScalar) -> tuple[str, str | None]:
 def restore_types(value: Json, marks: Marks) -> Value:
     """Convert a JSON value back to the Ruby types that ``to_json`` recorded in ``marks``.
 
-    A recorded type is ignored if it does not fit the value.
+    A value that cannot be converted is left unchanged. This happens, for example, if a date was overridden with a
+    number.
     """
     if isinstance(marks, str):
         return _restore_scalar_type(value, marks) if isinstance(value, str) else value

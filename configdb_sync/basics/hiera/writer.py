@@ -2,19 +2,21 @@
 
 The *original* is the file as it was written on the node, without overrides. The *target* is the desired data.
 
-* A rewrite replaces the top-level keys whose values change, appends new keys, and expands any YAML aliases that refer
-  to a changed key. The rewrite saves the original text of each affected key, or "" for a new key. The next rewrite uses
-  the saved text to reconstruct the original.
-* Some changes cannot be made or reverted key by key. Removing a key is such a change. So is any change to a file that
-  has a top-level mapping in braces, explicit keys (``? key``), duplicate keys or top-level merge keys. In these cases,
-  only the entire file's text is saved, under ``ENTIRE_FILE``. Because ``ENTIRE_FILE`` is the empty string, the entire
-  text is also saved when a top-level key named "" changes.
-* Saved text remains valid as long as the file still contains exactly the text that the rewrite wrote, even if the key
-  has moved or other keys have changed. Otherwise, the key or file was rewritten on the node, and its current text
-  becomes the new original.
-* Ruby types that JSON lacks, such as Symbols, are taken from the original if possible. The fallbacks are the current
-  file and then the ``marks`` argument. See ``type_marks``.
-* The new content is parsed again and must match the target, including its types.
+A rewrite replaces the top-level keys whose values change, appends new keys, and expands any YAML aliases that refer to
+a changed key. As a check, the new content is then parsed and compared with the target, including its types.
+
+The rewrite saves the original text of each affected key, so that the next rewrite can reconstruct the original. If
+someone else has changed a key's text in the meantime, the saved text is obsolete, and the key's current text becomes
+its original. Merely moving the key within the file does not count as a change.
+
+In the following cases, the file cannot be restored key by key, so its entire text is saved under ``ENTIRE_FILE``:
+
+* A key is removed.
+* The file has a top-level mapping in braces, explicit keys (``? key``), duplicate keys or top-level merge keys.
+* The name of a changed key is the empty string, which is reserved for ``ENTIRE_FILE``.
+
+The target is JSON, so it lacks Ruby types such as Symbols (see ``type_marks``). The types are looked up first in the
+original, then in the current file, and finally in the ``marks`` argument.
 """
 
 from __future__ import annotations
@@ -42,8 +44,9 @@ class OriginalText:
 
     Attributes:
         text: The original text, or "" if the key did not exist.
-        replacement_digests: The hexadecimal SHA-256 of the replacement text. Until a write to the node is confirmed,
-            the file may contain either the previous or the new replacement, so both digests are listed.
+        replacement_digests: The hexadecimal SHA-256 digests of the text that replaced the original. Normally there is
+            one digest. While it is unknown whether the latest write reached the node, the digest from the previous
+            write is also listed.
     """
 
     text: str = field(repr=False)
@@ -62,7 +65,11 @@ class OriginalText:
 def merge_original_texts(
     earlier: Mapping[str, OriginalText], later: Mapping[str, OriginalText]
 ) -> dict[str, OriginalText]:
-    """Combine the text saved by two rewrites, for use when it is unknown which version of the file the node has."""
+    """Combine the original text that two successive rewrites of a file saved.
+
+    Use this when it is unknown whether the later rewrite reached the node. The result recognizes the text that either
+    rewrite wrote, so the original can be restored in both cases.
+    """
     combined = {
         key: replace(later[key], replacement_digests=earlier[key].replacement_digests + later[key].replacement_digests)
         for key in earlier.keys() & later

@@ -149,7 +149,10 @@ class Settings:
         return not _CREDENTIAL_VARIABLES.isdisjoint(self.login)
 
     def get_file(self, name: str) -> Path | None:
-        """Return the path in the setting ``name``, or None. Raises ``SettingsError`` if it is not a file."""
+        """Return the file path in the setting ``name``, or None if the setting is unset.
+
+        Raises ``SettingsError`` if the user configured a path that is not a file.
+        """
         path: Path | None = getattr(self, name)
         if path is not None and self.origins[name] != "default":
             _validate_file(self.origins[name], name, path)
@@ -160,7 +163,7 @@ class Settings:
         return _validate_ca_file(self.origins[name], name, self.get_file(name))
 
     def validate_login(self) -> Mapping[str, str]:
-        """Return ``login``. Raises ``SettingsError`` if it refers to a missing or invalid file."""
+        """Return the Keystone credentials. Raises ``SettingsError`` if they refer to a missing or invalid file."""
         for name in ("OS_CACERT", "OS_CLIENT_CONFIG_FILE"):
             if name in self.login:
                 path, origin = Path(self.login[name]), self.login_origins.get(name, "")
@@ -241,19 +244,20 @@ def read_settings(
 
 
 def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:
-    """Return the service options that a command such as ``admin status-page`` saved, keyed by service name.
+    """Return the options that an ``admin`` subcommand saved for configdb-sync's systemd services.
 
-    ``preset`` is the name of the ``admin`` subcommand. Raises ``SettingsError``.
+    ``preset`` is the name of the subcommand, such as ``status-page``. The result is keyed by service name, and is empty
+    if nothing was saved. Raises ``SettingsError`` if the saved file is unreadable or invalid.
     """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     return _parse_services(path, _read_settings_file(path).get("services")) if path.exists() else {}
 
 
 def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None:
-    """Save the service options of a command such as ``admin status-page`` to a file.
+    """Save the options that an ``admin`` subcommand has chosen for configdb-sync's systemd services.
 
-    ``preset`` is the name of the ``admin`` subcommand. If ``services`` is empty, the file is deleted. Raises
-    ``SettingsError`` if the file cannot be written.
+    ``preset`` is the name of the subcommand, such as ``status-page``. Each subcommand has its own file, which is
+    deleted if ``services`` is empty. Raises ``SettingsError`` if the file cannot be written.
     """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     header = f"# Written by the command 'admin {preset}'. To change an option, set it in settings.yaml.\n"

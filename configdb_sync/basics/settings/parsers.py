@@ -197,7 +197,11 @@ def parse_tenant_id(value: Any) -> str:
 
 
 def parse_level_templates(value: Any) -> Levels:
-    """Parse hierarchy levels from ``name=template,...`` or from a mapping of names to templates."""
+    """Parse the ``levels`` setting, which defines ConfigDB's hierarchy levels.
+
+    The value is either a string such as ``cluster=%{deployment_id},nodes=%{uid}``, or a mapping of level names to
+    templates.
+    """
     pairs: list[tuple[Any, Any]] = []
     if isinstance(value, str):
         split_assignments = [assignment.partition("=") for assignment in value.split(",")]
@@ -244,10 +248,10 @@ def create_choices_parser(choices: tuple[str, ...]) -> Callable[[Any], tuple[str
 
 
 def parse_writable_paths(value: Any) -> tuple[str, ...]:
-    """Parse the paths on a node below which files may be written, and strip trailing slashes.
+    """Parse the list of paths that a sync is allowed to write to on a node, and strip trailing slashes.
 
-    The paths must not allow writing to another environment's files. A path inside ``/etc/fuel/cluster`` must therefore
-    start with ``/etc/fuel/cluster/<env>``.
+    ``/etc/fuel/cluster`` has a subdirectory for each environment. To protect the files of other environments, a path in
+    that directory must start with ``/etc/fuel/cluster/<env>``, including the literal placeholder ``<env>``.
     """
     paths = tuple(path.rstrip("/") for path in parse_name_list(value))
     if not paths:

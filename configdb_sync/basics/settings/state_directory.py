@@ -129,7 +129,7 @@ def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_
 
 
 def check_state_exists(path: Path) -> None:
-    """Raise ``StateError`` if there is nothing at ``path``. ``open_state`` reports all other problems."""
+    """Raise ``StateError`` if ``path`` does not exist. Its owner and permissions are checked by ``open_state``."""
     try:
         path.lstat()
     except FileNotFoundError:

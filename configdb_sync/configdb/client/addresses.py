@@ -52,16 +52,16 @@ def read_recorded_levels(document: Document) -> Levels | None:
 
 
 def with_recorded_levels(document: Document, levels: Levels) -> dict[str, Json]:
-    """Return a copy of ``document`` with the level templates added.
+    """Return a copy of ``document`` that records the ``levels`` setting, such as ``nodes=%{uid}``.
 
-    ``document`` is the environment's document in the internal ``bookkeeping`` data source.
+    ``document`` is the environment's document in ``bookkeeping``, the data source for configdb-sync's own metadata.
     """
     return {**document, _LEVELS_KEY: [list(level) for level in levels]}
 
 
 @dataclass(frozen=True)
 class Addresses:
-    """Resolves the level paths of one environment's nodes."""
+    """Computes the ConfigDB level path, such as ``nodes=2``, for each node of an environment."""
 
     environment: int
     levels: Levels = DEFAULT_LEVELS
@@ -78,7 +78,10 @@ class Addresses:
                 ) from None
 
     def starts_with(self, levels: Levels) -> bool:
-        """Return whether this hierarchy starts with ``levels``. Templates are compared in their parsed form."""
+        """Return whether ``levels`` matches the first levels of this ConfigDB hierarchy.
+
+        Different spellings of a template, such as ``%{fqdn}`` and ``%{::fqdn}``, are treated as equal.
+        """
         return _parse_templates(levels) == self._templates[: len(levels)]
 
     @cached_property
@@ -93,15 +96,19 @@ class Addresses:
 
     @property
     def is_keyed_by_id(self) -> bool:
-        """Whether the node ID alone determines a node's level value, such as ``2`` in ``nodes=2``.
+        """Whether a node's ConfigDB level can be computed from its ID alone.
 
-        If so, two nodes can never share a level.
+        This is true for the template ``nodes=%{uid}``, and false for ``nodes=%{fqdn}``. If it is true, two nodes can
+        never share a level, because node IDs are unique.
         """
         return self.get_level_value("1", None) != self.get_level_value("2", None)
 
     @property
     def constant_levels(self) -> dict[str, str]:
-        """The values of the levels that are the same for all nodes, by level name."""
+        """The ConfigDB levels that all nodes of the environment share, as a mapping of names to values.
+
+        For example, the template ``cluster=%{deployment_id}`` produces ``{"cluster": "5"}`` in environment 5.
+        """
         facts = self._build_facts(node_id="", fqdn=None)
         return {
             name: expand(template, facts)
@@ -144,7 +151,10 @@ class Addresses:
         return level_value
 
     def matches_node_template(self, level_value: str) -> bool:
-        """Return whether ``level_value`` fits the template of the node level, and could therefore identify a node."""
+        """Return whether ``level_value`` has the right form to identify a node in ConfigDB.
+
+        For example, with the template ``nodes=node-%{uid}``, ``node-2`` matches and ``rack-2`` does not.
+        """
         _, template = self._templates[-1]
         is_single_fact = template.parts[::2] == ("", "")  # the parts alternate between literal text and fact names
         default_pattern = _NON_NUMERIC_PATTERN if is_single_fact else ".+"

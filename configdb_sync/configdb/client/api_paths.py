@@ -60,13 +60,16 @@ def build_document_path(env_id: int, levels: LevelPath, definition_id: int, kind
 
 
 def resolve_redirect(path: str, location: str) -> str | None:
-    """Return the target path of an HTTP 308 redirect from tuning-box 0.1.0, or None if the redirect is unexpected.
+    """Return the path to request after an HTTP 308 redirect, or None if the redirect must not be followed.
 
-    tuning-box 0.1.0 redirects from a data source's name to its ID. A redirect to a different environment, level or
-    document kind is unexpected.
+    tuning-box 0.1.0 redirects from a URL with a data source's name to the same URL with the data source's ID. This is
+    the only kind of redirect that is accepted.
 
-    ``path`` and the result are relative to the base URL, and the query string is preserved. The scheme, host and path
-    prefix in ``location`` are ignored, because the server may report them incorrectly.
+    Args:
+        path: The path of the original request. Like the result, it is relative to the base URL. Its query string is
+            copied to the result.
+        location: The ``Location`` header. The part before ``/environments/`` is ignored, because the server might
+            report its own address incorrectly.
     """
     request_url = urlsplit(path)
     try:

@@ -71,9 +71,10 @@ def resolve_address_in(
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
-    """Sort ``levels`` in hierarchy order, from the root down.
+    """Sort ``levels`` in the order of the environment's ConfigDB hierarchy, from the root down.
 
-    Raises ``SettingsError`` unless the environment's hierarchy starts with the sorted levels.
+    Raises ``SettingsError`` if a level is unknown or its parent level is missing. For example, if the hierarchy is
+    ``cluster,nodes``, then ``nodes=2`` is valid only together with a ``cluster`` level.
     """
     values_by_level = dict(levels)
     expected_names = environment.levels[: len(values_by_level)]
@@ -91,8 +92,8 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
 def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
     """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``.
 
-    Raises ``NewerFormatError`` if the document is in the internal ``bookkeeping`` data source and uses the format of a
-    newer configdb-sync release.
+    configdb-sync's own metadata, in the ``bookkeeping`` data source, has a format version. Raises ``NewerFormatError``
+    if that version is too new for this release.
     """
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
     if stored_format := get_stored_format(address.data_source, address.levels, kind):
@@ -111,7 +112,11 @@ def read_version(client: ConfigDBClient, address: DocumentAddress, kind: str, nu
 
 
 def get_stored_format(data_source: str, levels: LevelPath, kind: str) -> formats.StoredFormat | None:
-    """Return the format of a document in the internal ``bookkeeping`` data source, or None for other documents."""
+    """Return the ``StoredFormat`` that is used to check a document's format version.
+
+    Only configdb-sync's own metadata, in the ``bookkeeping`` data source, has a format version. Returns None for all
+    other data sources.
+    """
     if data_source != BOOKKEEPING_DATA_SOURCE:
         return None
     if kind == VALUES:
@@ -144,8 +149,8 @@ def update_document(
 
     Args:
         reason: The comment to record in the history if the user did not provide a comment.
-        reread: On a server without ETags, read the document again just before writing, to detect concurrent changes.
-            Use this if ``transform`` itself sends requests.
+        reread: On a server without ETags, read the document again just before writing, and retry if it has changed. Use
+            this if ``transform`` sends requests, because the delay makes a concurrent change more likely.
 
     Raises:
         ConcurrentChangeError: Every attempt conflicted with another client's write.

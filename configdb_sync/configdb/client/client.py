@@ -90,7 +90,8 @@ class ConfigDBClient:
     def probe_capabilities(self) -> Capabilities:
         """Query the server's capabilities, bypassing the cache.
 
-        Unlike ``get_capabilities``, this method always raises an error if the server is down.
+        Use this to check that the server is reachable. ``get_capabilities`` can return a cached result while the server
+        is down.
         """
         return self._connection.probe_capabilities()
 
@@ -145,9 +146,9 @@ class ConfigDBClient:
     ) -> dict[str, Definition]:
         """Return an environment's data source definitions by name.
 
-        tuning-box 0.1.0 cannot modify an existing environment, so data sources that are added later are stored in
-        separate, unattached components. Once the server has been upgraded, this method attaches those components to the
-        environment (F8).
+        This method can also write to the server. tuning-box 0.1.0 cannot add a data source to an existing environment,
+        so configdb-sync stores each new data source in a component (a group of definitions) outside the environment. If
+        the server has since been upgraded, this method adds those components to the environment (F8).
 
         Args:
             components: The result of ``list_components``, if it is available. Passing it saves a request.
@@ -244,7 +245,7 @@ class ConfigDBClient:
         return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
 
     def list_fuel_environment_ids(self) -> set[int]:
-        """Return the IDs of the environments that represent Fuel environments. Fuel's IDs start at 1."""
+        """Return the IDs of all environments in ConfigDB except 0, which Fuel never uses as an ID."""
         return {environment.id for environment in self.list_environments() if environment.id > 0}
 
     def get_environment(self, env_id: int) -> StoredEnvironment | None:
@@ -276,7 +277,10 @@ class ConfigDBClient:
         return environment
 
     def has_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> bool:
-        """Return whether an environment has exactly these levels, ignoring order if the server does not preserve it."""
+        """Return whether an environment's hierarchy consists of exactly the levels in ``level_names``.
+
+        Some servers do not preserve the order of levels. On those servers, the order is not compared.
+        """
         if self.get_capabilities().preserves_level_order:
             return environment.levels == tuple(level_names)
         return sorted(environment.levels) == sorted(level_names)
@@ -420,9 +424,13 @@ class ConfigDBClient:
     def get_revision(self, env_id: int, run_id: str | None = None, since: int = 0) -> Revision | None:
         """Return an environment's revision, which counts the writes to its documents.
 
+        A sync can pass ``run_id`` and ``since`` to tell its own writes from those of other clients.
+
         Args:
-            run_id: The sync run whose writes are counted separately, in ``Revision.own_writes``.
-            since: The ``last_write`` of an earlier revision. Only later writes are counted in ``own_writes``.
+            run_id: The ID of a sync run. The number of writes that this run made is returned in
+                ``Revision.own_writes``.
+            since: The ID of the write after which ``own_writes`` starts counting. Pass ``last_write`` from an earlier
+                result.
 
         Returns:
             The revision, or None if the server does not provide it (for example, tuning-box or configdb-sync 0.1.0).
@@ -454,7 +462,7 @@ class ConfigDBClient:
 
     @property
     def keeps_versions(self) -> bool:
-        """Shorthand for the ``supports_history`` capability."""
+        """Whether the server stores earlier versions of documents (the ``supports_history`` capability)."""
         return self.get_capabilities().supports_history
 
     def list_versions(self, env_id: int, levels: LevelPath, definition_id: int, kind: str) -> list[DocumentVersion]:

@@ -69,7 +69,8 @@ class ServerConnection:
     def probe_capabilities(self) -> Capabilities:
         """Query the server's capabilities, bypassing the cache.
 
-        Unlike ``get_capabilities``, this method always raises an error if the server is down.
+        Use this to check that the server is reachable. ``get_capabilities`` can return a cached result while the server
+        is down.
         """
         capabilities = self._detect_capabilities()
         if not capabilities.supports_updates:
@@ -105,7 +106,8 @@ class ServerConnection:
     def call(self, call: ApiCall) -> HttpResponse:
         """Send a request with ``ApiSession.call``.
 
-        If the response shows that the server is the embedded ConfigDB server, the connection remembers this.
+        If the response comes from the embedded ConfigDB server, that server's known capabilities are cached.
+        ``get_capabilities`` then does not need to send a request.
         """
         response = self._session.call(call)
         if _is_embedded_server(response):
@@ -213,13 +215,12 @@ class SerializingTransport:
     """A thread-safe transport that sends one request at a time, to protect tuning-box (U6, R1).
 
     tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, concurrent requests create duplicate
-    rows, which permanently break a level. On SQLite, concurrent requests fail with "database is locked", even for
-    different nodes. Concurrent requests are therefore allowed only after a response identifies the server as the
-    embedded server.
+    rows, which permanently break the affected ConfigDB level. On SQLite, they fail with "database is locked". The
+    embedded server does not have this problem, so requests are no longer queued once a response identifies that server.
 
-    A queued request keeps waiting as long as the server responds to other requests, so that a long queue does not fail
-    a deployment stage (F8). If the server sends no response for ``timeout`` seconds, the queued request fails. This
-    prevents timeouts from adding up when the server hangs.
+    A queued request fails only if the server has not responded to any request for ``timeout`` seconds. A long queue on
+    a working server therefore does not fail a deployment stage (F8). If the server hangs, the queued requests fail
+    without each being sent and timing out in turn.
     """
 
     def __init__(self, transport: Transport, timeout: float) -> None:

@@ -33,9 +33,10 @@ class DocumentCache:
         kind: Literal["values", "overrides", "effective"],
         etags: Mapping[int, Etags] | None,
     ) -> Document:
-        """Return a document, which the caller must not modify. Raises ``ConfigDBError``.
+        """Return a document from the cache, or download it. The caller must not modify the document.
 
-        ``etags`` are the digests at ``levels``, or None if the server does not provide digests.
+        ``etags`` is the result of ``ConfigDBClient.get_etags`` for ``levels``, and supplies the digest to look up in
+        the cache. If it is None, the document is always downloaded. Raises ``ConfigDBError`` if the download fails.
         """
         digest = getattr(etags[definition_id], kind) if etags and definition_id in etags else None
         if digest == EMPTY_DIGEST:

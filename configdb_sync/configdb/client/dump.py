@@ -154,7 +154,8 @@ class EnvironmentImport:
         Stored documents that are not in the dump are left unchanged.
 
         Args:
-            documents: The entries of the dump. Unless ``replace`` is true, they may be iterated twice.
+            documents: The entries of the dump. If ``replace`` is false, do not pass a generator: the entries are read
+                once to check for conflicts, and again to write them.
             replace: Whether to overwrite stored documents that differ from the dump.
 
         Raises:
@@ -313,7 +314,10 @@ def _write_file(path: Path, content: msgspec.Struct, keyring: Keyring | None) ->
 
 
 class DumpFiles:
-    """The entries of a dump. Each iteration reads the files again, one at a time. Raises ``InvalidDumpError``."""
+    """An iterable over the entries of a dump.
+
+    The files are read one at a time, and are not cached. Iterating raises ``InvalidDumpError`` if a file is invalid.
+    """
 
     def __init__(self, paths: Sequence[Path], cipher: ColumnCipher) -> None:
         self._paths = paths

@@ -51,9 +51,11 @@ def has_key(document: Document, path: KeyPath) -> bool:
 def set_value(document: Document, base: Document, path: KeyPath, value: Json) -> dict[str, Json]:
     """Return a copy of ``document`` with ``value`` at ``path``.
 
-    ``base`` is the effective data. If ``document`` lacks the top-level key, that key's whole value is first copied from
-    ``base``, so that the other keys nested in it are preserved. Missing mappings are created, but list indexes must
-    exist. Raises ``NoSuchKeyError`` if a parent is a scalar.
+    If ``document`` lacks the top-level key, that key is first copied from ``base``, the effective data. For example,
+    setting ``rabbit.user`` copies all of ``rabbit``. Otherwise, the new block would hide ``rabbit.password``.
+
+    Missing mappings along the path are created, but missing list items are not. Raises ``NoSuchKeyError`` if a parent
+    of the key is a scalar.
     """
     top_key, subpath = path[0], path[1:]
     if not subpath:
@@ -69,10 +71,13 @@ def remove_key(document: Document, path: KeyPath) -> dict[str, Json]:
 
 
 def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[str, Json]:
-    """Return a copy of ``overrides`` without the override at ``path``. Raises ``NotOverriddenError``.
+    """Return a copy of ``overrides`` without the override at ``path``.
 
-    ``base`` is the effective data without these overrides. A nested key is reset to its value in ``base``, or removed
-    if ``base`` does not contain it. If the top-level block then matches ``base``, the whole block is removed.
+    ``base`` is the effective data as it would be without ``overrides``. A nested key such as ``rabbit.user`` is reset
+    to its value in ``base``, or removed if ``base`` does not contain it. If the ``rabbit`` block is then the same as in
+    ``base``, it no longer overrides anything, and is removed too.
+
+    Raises ``NotOverriddenError`` if the key is not overridden.
     """
     top_key, subpath = path[0], path[1:]
     if top_key not in overrides:

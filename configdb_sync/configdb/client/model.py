@@ -58,11 +58,11 @@ class StoredEnvironment:
         return component.id in self.components or self.has_extra_component(component)
 
     def has_extra_component(self, component: Component) -> bool:
-        """Return whether a component holds a data source that was added after this environment was created.
+        """Return whether a component was created for this environment as a workaround for tuning-box 0.1.0.
 
-        tuning-box 0.1.0 cannot modify environments or components, but it lets an environment store documents for any
-        component's data sources. On that server, each data source that is added later is placed in a separate
-        component, which is associated with the environment only by its name.
+        That server cannot add a data source to an existing environment or component. However, it lets an environment
+        store documents for the data sources of any component. configdb-sync therefore creates an *extra component* for
+        each new data source. This method recognizes an extra component by its name, which contains the environment ID.
         """
         if len(component.definitions) != 1:
             return False
@@ -166,7 +166,11 @@ class OverrideSummary(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class DocumentAddress:
-    """One data source at one level of one environment. ``innermost`` is true for the level of a single node."""
+    """The location of a document in ConfigDB: an environment, a level path and a data source.
+
+    ``innermost`` is true if the document belongs to a single node, as at ``nodes=2``. It is false for a document that
+    applies to the whole environment.
+    """
 
     env: int
     levels: LevelPath

@@ -12,10 +12,12 @@ from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddre
 
 
 class PreviewClient(ConfigDBClient):
-    """A client that returns the given ``overrides`` and ``values`` in place of the stored documents.
+    """A client that previews a change by returning the given ``overrides`` and ``values`` as if they were stored.
 
-    All other documents are read through the connections of ``client``. Do not use this client for writes. Digests are
-    not available for replaced documents, or for effective data that depends on them.
+    All other documents are read from the server through ``client``. Do not use the preview client for writes.
+
+    The server's digests describe the stored data, so they are omitted for any document that the previewed change
+    affects.
     """
 
     def __init__(

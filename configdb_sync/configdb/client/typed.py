@@ -83,7 +83,8 @@ _TYPE_HINTS = {
 def parse_value(text: str, type_name: str, label: str = "the value") -> Json:
     """Parse ``text`` as ``type_name``, which is one of ``TYPES``.
 
-    Raises ``SettingsError`` if the text is invalid. The message contains ``label`` instead of the text itself.
+    Raises ``SettingsError`` if the text is invalid. The text might be a secret, so the error message refers to it by
+    ``label`` instead of quoting it.
     """
     try:
         return _PARSERS[type_name](text)

@@ -189,7 +189,7 @@ class EnvironmentResponse(Struct):
 
 
 class LevelResponse(Struct):
-    """A hierarchy level, with the level values that have documents."""
+    """A hierarchy level, such as ``nodes``, and its values, such as node IDs. Values without documents are omitted."""
 
     id: int
     name: str

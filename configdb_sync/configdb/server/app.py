@@ -102,8 +102,8 @@ class ConfigDBApplication:
     def with_hooks(self, create_hooks: Callable[[ConfigDBApplication], SyncHooks]) -> ConfigDBApplication:
         """Return a copy of the application that calls ``SyncHooks`` when it handles third-party requests.
 
-        ``create_hooks`` receives a second copy of the application, in which access control is disabled. The hooks send
-        their own requests to that copy.
+        The hooks need to send ConfigDB requests themselves. ``create_hooks`` is therefore called with an application
+        that uses the same database, but does not require authentication.
         """
         unrestricted = replace(self, access=OpenAccess(), policy=None, behind_proxy=False, in_process=True)
         return replace(self, hooks=create_hooks(unrestricted))

@@ -119,7 +119,10 @@ def delete_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
 
 
 def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
-    """Delete a component only if it is empty, so that a concurrently added resource definition is never lost."""
+    """Delete a component, or raise ``DataConflictError`` if it still has resource definitions.
+
+    Unlike ``delete_component``, this handler cannot delete a definition that another client has just added.
+    """
 
     def delete_if_empty(connection: Connection) -> None:
         _check_component_exists(connection, component_id)

@@ -66,7 +66,10 @@ _DIGEST_BYTES = 32
 
 @dataclass(frozen=True)
 class Member:
-    """A top-level key: the digest of its value, and its ``"key":value`` text in compact ASCII JSON."""
+    """One top-level key of a document, with its value.
+
+    ``text`` is the ``"key":value`` pair in compact ASCII JSON, and ``digest`` is the hash of the value.
+    """
 
     digest: str
     text: str = field(repr=False)
@@ -117,7 +120,8 @@ class ContentReader:
     def read(self, series: Hashable, text: str) -> DocumentContent:
         """Parse a document. ``series`` identifies a group of similar documents, such as a data source's values.
 
-        Raises ``ValueError`` for invalid JSON. The errors of ``build_content`` also apply.
+        Raises ``ValueError`` for invalid JSON. Also raises ``InvalidDataError`` and ``TooLargeError``, as
+        ``build_content`` does.
         """
         if not is_object_text(text):
             return build_content(loads(text))
@@ -202,7 +206,10 @@ def unpack_body(body: bytes) -> list[str]:
 
 
 def find_block_hashes(lines: Iterable[str]) -> set[str]:
-    """Return the body lines that are block hashes. All other lines start with a quoted JSON key."""
+    """Return the hashes of the separately stored blocks that a document refers to.
+
+    ``lines`` is the result of ``unpack_body``. Each line is either a hash or a ``"key":value`` pair.
+    """
     return {line for line in lines if not line.startswith('"')}
 
 

@@ -1,7 +1,10 @@
 """Parses the URL path of a document and resolves it against the database.
 
-As in tuning-box, a path has any number of ``level/value/`` pairs, then ``resources/<ID or name>/``, then ``values`` or
-``overrides``. Names may contain unencoded slashes, so even ``p3/x/values/y`` is a valid name.
+An example is ``nodes/2/resources/globals/values``. As in tuning-box, a path has three parts:
+
+- Any number of ``level/value/`` pairs.
+- ``resources/<ID or name>/``, which identifies the data source. The name may itself contain slashes.
+- ``values`` or ``overrides``.
 """
 
 from __future__ import annotations
@@ -199,7 +202,11 @@ def _resolve_path(
 
 
 def check_levels(connection: Connection, environment_id: int, levels: LevelPath) -> None:
-    """Raise ``MissingObjectError`` unless the environment exists and its hierarchy starts with ``levels``."""
+    """Check that an environment exists, and that ``levels`` is a valid path in its hierarchy.
+
+    The path must list the levels in order from the top, but may stop before the last level. Raises
+    ``MissingObjectError`` if either check fails.
+    """
     rows: Sequence[Row[Any]] = ()
     if is_valid_id(environment_id):
         rows = connection.execute(_SELECT_LEVELS, {"environment": environment_id}).all()

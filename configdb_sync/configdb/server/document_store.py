@@ -87,7 +87,11 @@ class DocumentPair:
 
 
 def build_level_conditions(depth: int) -> tuple[Any, ...]:
-    """Return the WHERE conditions for the level at ``depth``. ``build_chain_parameters`` supplies the values."""
+    """Return the WHERE conditions that select the documents at one ConfigDB level.
+
+    The conditions contain bind parameters that are numbered with ``depth``, such as ``level_1``, so that a query can
+    cover several levels. ``build_chain_parameters`` returns the values to bind.
+    """
     return (
         _DOCUMENTS.c.environment_id == ENVIRONMENT_PARAMETER,
         _DOCUMENTS.c.level == sa.bindparam(f"level_{depth}", type_=sa.Text),
@@ -151,7 +155,11 @@ def list_nonempty_documents(chain: Iterable[DocumentPair]) -> list[StoredDocumen
 
 
 def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[int | None, Mapping[str, str]]) -> str:
-    """Return the digest of the merged documents. ``key_digests`` is only needed for two or more documents."""
+    """Return the digest that the result of merging ``documents`` would have.
+
+    ``key_digests`` is the result of ``read_key_digests``. It may be empty if there are fewer than two documents,
+    because there is then nothing to merge.
+    """
     if len(documents) <= 1:
         return documents[0].digest if documents else EMPTY_DIGEST
     merged_digests = level_merge.merge_levels((key_digests[document.version_id], {}) for document in documents)

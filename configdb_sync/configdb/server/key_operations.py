@@ -2,8 +2,7 @@
 
 As in tuning-box, the parents of a key must exist. A list index is an integer or a numeric string, and may be negative.
 
-Every invalid path raises ``KeyPathError``. This includes a non-numeric list index, which tuning-box handles
-differently.
+Every invalid path raises ``KeyPathError``, including a path with a non-numeric list index.
 """
 
 from __future__ import annotations
@@ -27,7 +26,8 @@ def set_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
 
     The last item of each path is the value. For example, ``["a", "b", 1]`` sets ``a.b`` to 1.
 
-    Only the last key may be new. Raises ``KeyPathError`` if a parent is missing or is a scalar.
+    The last key (``b``) is created if necessary, but its parents (``a``) are not. Raises ``KeyPathError`` if a parent
+    is missing or is a scalar.
     """
     document = copy.deepcopy(document)
     for path in paths:

@@ -40,7 +40,10 @@ _CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
 
 
 def run_document_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
-    """Run ``callback`` in a transaction that changes documents, while the environment's structure is locked."""
+    """Run ``callback`` in a transaction that changes documents.
+
+    The environment's levels, components and resource definitions cannot change until the transaction ends.
+    """
     # Retry because a concurrent cleanup of unused blocks may delete a block that the new version refers to.
     return database.write(
         callback, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment_id)})

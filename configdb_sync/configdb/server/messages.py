@@ -106,8 +106,8 @@ class ConfigDBRequest:
     def is_own_client(self) -> bool:
         """Whether the request comes from configdb-sync rather than from a third-party client.
 
-        configdb-sync resolves data source names, renders overrides and records its changes itself, so the server skips
-        these steps.
+        For a third-party client, the server resolves names, renders overrides and records changes in the history.
+        configdb-sync does this work on the client side, so the server does not repeat it.
         """
         return self.http.headers.get(RENDERED_HEADER) == "include"
 
@@ -155,10 +155,11 @@ class ConfigDBRequest:
 
     @contextlib.contextmanager
     def prefer_not_found(self, check_exists: Callable[[Connection], object]) -> Iterator[None]:
-        """Report 404 if a request both refers to a missing object and has an invalid body, as tuning-box does.
+        """Give a "not found" error priority over an "invalid body" error, as tuning-box does.
 
-        If the ``with`` block raises a request error, ``check_exists`` is called. If the object is missing, the error
-        from ``check_exists`` replaces the original error.
+        Parse the request body inside this context manager. If the body is rejected, ``check_exists`` is called to look
+        up the requested object. If the object is missing, the client receives a 404 instead of the error about the
+        body.
         """
         try:
             yield

@@ -62,10 +62,10 @@ def split_content(
 def release_blocks(
     request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, keys: Collection[str]
 ) -> None:
-    """Record that keys generated from rules are now raw overrides, because a client has overwritten them.
+    """Turn keys that were generated from rules into raw overrides, because a client has written to them.
 
-    The keys are removed from the node's list of rendered blocks (the ledger), so they become raw overrides even if
-    their values do not change.
+    The keys are removed from the ledger, which lists the node's generated keys. This happens even if the client wrote
+    the same value that the rule had produced.
     """
     data_source, _ = _locate_ledger(connection, environment_id, path)
 
@@ -102,10 +102,10 @@ def _get_ledger_path(path: DocumentPath) -> DocumentPath:
 
 
 def check_revertible(request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath) -> None:
-    """Raise ``DataConflictError`` if it is unsafe to revert a document to an older version.
+    """Prevent a third-party client from reverting a node's overrides if rules may have contributed to them.
 
-    Older versions of a node's overrides may contain blocks that were rendered from rules. A revert would restore these
-    blocks as raw overrides.
+    An older version may contain values that were generated from rules. A revert would restore the values as raw
+    overrides, which would no longer follow the rules. Raises ``DataConflictError``.
     """
     if hides_rendered_blocks(request, path):
         data_source, ledger = _locate_ledger(connection, environment_id, path)

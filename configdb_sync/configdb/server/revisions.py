@@ -17,8 +17,8 @@ from configdb_sync.infrastructure.web.responses import ApiResponse, json_respons
 def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     """Return the environment's write counters.
 
-    The optional query parameters ``run`` and ``since`` take a run ID and a write ID. If they are given, the response
-    also reports how many writes that run made after that write.
+    A sync can also ask how many of the recent writes were its own. It passes its run ID in the ``run`` query parameter,
+    and the ``last_write`` field of an earlier response in ``since``.
     """
     since, run_id = request.args.get("since"), request.args.get("run")
     if since is not None and not re.fullmatch("[0-9]{1,18}", since):

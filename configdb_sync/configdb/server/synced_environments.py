@@ -1,4 +1,4 @@
-"""Make third-party requests to a synced environment behave like the configdb-sync commands (U32).
+"""Resolve node names and apply rules for third-party requests, as the configdb-sync commands do (U32).
 
 The server has no knowledge of nodes or rules, so it delegates node lookup and override rendering to ``SyncHooks``. An
 environment that has never been synced behaves as it does in tuning-box.
@@ -59,15 +59,20 @@ class SyncHooks(Protocol):
     ) -> AbstractContextManager[list[str]]:
         """Return a context manager to wrap around a document write.
 
-        On exit, the context manager records the change in the history and renders the affected overrides. The ``with``
-        statement receives a list. On exit, any warnings for the client are added to that list.
+        On exit, the context manager records the change in the history and renders the affected overrides. Use it as
+        ``with hooks.track_write(...) as warnings``. After the block, ``warnings`` lists the warnings to send to the
+        client.
         """
 
 
 def call_handler(
     hooks: SyncHooks, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
 ) -> Response:
-    """Call a route's handler with ``arguments``, running the sync hooks if the request requires them."""
+    """Call a route's handler with ``arguments``.
+
+    For a third-party request to a synced environment, ``hooks`` resolves the node name in the URL and records any
+    document write in the history.
+    """
     path = arguments.get("path")
     levels = arguments.get("levels", ()) if path is None else path.levels
     is_write = route.rule is ConfigDBRule.CHANGE_DOCUMENT

@@ -131,10 +131,11 @@ def find_degraded_items(
 
     ``own`` describes the node that is about to be deployed, and ``peer`` describes the other member.
 
-    Items that are also broken on the node itself are ignored, because deploying the node cannot make them worse. For
-    example, a service that is down on all three controllers does not block the rollout, which may be needed to repair
-    the service. If the service is down on nodes 1 and 2, only the deployment of node 3 is refused, because node 3 runs
-    the last working instance.
+    A service that is already down on the node itself is ignored, because deploying the node cannot make it worse. For
+    example, with three controllers:
+
+    - If a service is down on nodes 1 and 2, node 3 cannot be deployed, because it runs the last working instance.
+    - If the service is down on all three, any of them can be deployed, so that a rollout can repair the service.
     """
     degraded = set(peer.unhealthy - own.unhealthy - own.unstable)
     # Most large clouds have a broken router or network somewhere. This does not mean that its host is unhealthy.

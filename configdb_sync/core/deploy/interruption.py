@@ -28,8 +28,9 @@ POLL_SECONDS = 1.0
 class RolloutInterruptedError(ConfigDBSyncError):
     """A rollout was stopped on request.
 
-    ``unwell`` contains the health items that were already found broken, by node ID. If there are any, the batch's
-    values are recorded as failed, because a broken service is the most likely reason for pressing Ctrl-C.
+    ``unwell`` contains the services and other health items that were unhealthy when the request arrived, by node ID. If
+    there are any, the operator probably stopped the rollout because of them. The batch is then recorded as failed,
+    although its health check did not finish.
     """
 
     unwell: Mapping[str, frozenset[str]] = field(default_factory=dict)

@@ -99,8 +99,8 @@ class JournalEntry:
     ) -> JournalEntry:
         """Return a copy of the entry in which a rollback is finished.
 
-        Unlike ``close_batch``, this method also covers cluster members outside the batch: if their services have
-        recovered, the services are removed from ``stopped_services``.
+        Services that have recovered are removed from ``stopped_services``. This includes services on cluster members
+        outside the batch, which ``close_batch`` would leave listed.
         """
         unchecked = {
             node_id: rest
@@ -130,9 +130,9 @@ class RolloutJournal:
     def find_own_transaction(self) -> tuple[int, list[str]] | None:
         """Return the data needed to identify the Nailgun transaction of the unfinished batch.
 
-        The result is a pair: the ID of the last transaction before the batch, and the batch's node IDs. It is None
-        unless there is an unfinished batch that runs Fuel tasks. The deployment tracker uses this method as its
-        ``FindBatchTransaction`` callback.
+        The result is a pair: the ID of the last transaction before the batch, and the batch's node IDs. The result is
+        None if there is no unfinished batch, or if the batch does not run Fuel tasks. The deployment tracker uses this
+        method as its ``FindBatchTransaction`` callback.
         """
         open_batch = self.load().open_transaction
         return (open_batch.previous_id, open_batch.batch.node_ids) if open_batch else None

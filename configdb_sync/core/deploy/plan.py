@@ -113,7 +113,7 @@ class ChangedKey:
     def effect(self) -> tuple[object, ...]:
         """A tuple that identifies the change, for comparing plans.
 
-        The tuple is the same before and after a sync, unless the sync discovers a further change to the key.
+        The tuple omits the sync status, so that merely syncing a key does not make the plan look different.
         """
         return self.path, self.digest, self.dropped_options
 
@@ -147,7 +147,8 @@ determine the value.
 class ShownValue:
     """The old or new value of a planned change.
 
-    ``value`` has its secrets masked. It is ``ABSENT`` unless ``kind`` is "value" or "default".
+    If ``kind`` is "value" or "default", the ``value`` attribute holds the value to display, with secrets masked. The
+    other kinds, such as "unknown", have nothing to display, so the attribute is ``ABSENT``.
     """
 
     kind: ValueKind
@@ -222,8 +223,7 @@ class NodeChanges:
     """All information about one node that is needed to plan a rollout.
 
     Attributes:
-        secrets: The secrets that this node's tasks may read. Only secrets that have changed on at least one node are
-            included.
+        secrets: The secrets that this node's tasks may read. A secret is omitted if it is unchanged on all nodes.
         is_pending: Whether a sync may change an overridden key. This can be true even if ``keys`` is empty.
         warnings: Messages about overrides that have no effect on the node.
         changed_names: The names of the individual keys and options that change, with secrets masked. A rule on a
@@ -234,16 +234,18 @@ class NodeChanges:
         untouched_options: Formerly overridden options whose original values are still in the file.
         restarts: The daemons that will restart to read the options, or None if unknown.
         direct_obstacle: The reason why the changes require Fuel tasks, or None. See ``direct_or_tasks``.
-        data_obstacle: The reason why even Fuel tasks may fail to write the options, or None.
+        data_obstacle: The reason why no option on this node can be written without Fuel tasks, or None. The cause is
+            the Fuel release or the node's data, rather than a particular change.
         unused_options: The changed options that no running daemon uses, although their configuration file exists on the
             node.
         idle_agents: The Neutron agents in ``restarts`` that cannot be checked because they host no router or network.
-        failures: The node's override values that failed in an earlier rollout. Values that the node is already using
-            are omitted. The failed values appear in ``keys`` only during a retry.
+        failures: The values that are blocked on the node because they failed in an earlier rollout. Only a retry
+            deploys them.
         has_failed_value_in_files: Whether a sync is needed to remove a failed value from the Hiera files.
         values: The old and new values of ``keys``, if requested.
         missing_types: The resource types of the services that are not installed on the node.
-        awaits_agent_tasks: Whether a rollout has changed ``neutron.conf`` since Fuel's Neutron agent tasks last ran.
+        awaits_agent_tasks: Whether a rollout has changed ``neutron.conf`` since Fuel's Neutron agent tasks last ran. If
+            so, their next run restarts the L3 and DHCP agents.
         edits: The manual edits that the rollout has found on the node so far.
     """
 
@@ -319,15 +321,17 @@ class RolloutPlan(NoTruthValue):
         left_out: The reason why a selected node cannot be fully deployed or synced, by node ID.
         postponed_ids: The nodes that need a deployment but were not selected.
         pending_ids: The selected nodes that need a sync, whether or not they are in a batch. Excludes ``left_out``.
-        is_deployed_known: False if Nailgun is not used. The plan may then list nodes that Fuel has already deployed.
+        is_deployed_known: Whether Fuel's deployments could be taken into account. False if Nailgun is not configured.
+            The plan may then list nodes that Fuel has already deployed.
         members: The clustered roles of every cluster member, by node ID. See ``clusters``.
         together_reasons: The reason why a cluster member shares its batch with other members, by node ID.
         errors: The reasons why the plan must not be executed.
         task_reasons: The reason why a node with changed service options must run Fuel tasks, by node ID.
         listed_options: Maps each multi-valued option to the ID of one node on which it is set.
         failures: The failed values that are blocked on the selected nodes (U39). Only a retry deploys them.
-        repair_ids: The planned nodes whose last deployment failed. If the operator explicitly selected a failed node,
-            for example to revert a change, this set contains all planned nodes.
+        repair_ids: The nodes whose deployment counts as a repair (see ``SavedChanges.check``). Normally, these are the
+            planned nodes whose last deployment failed. If the operator selected specific nodes and one of them has
+            failed, all planned nodes count.
         restarts: The daemons that will restart to read changed options, by node ID (U40). Nodes that could not be
             queried are omitted.
         interruptions: Warnings about effects that cloud users may notice even if the rollout succeeds.
@@ -378,9 +382,10 @@ class RolloutPlan(NoTruthValue):
         return {*(self.batches[0].keys if self.batches else ()), *(self.pending_ids - self.keys.keys())}
 
     def exceeds(self, confirmed: RolloutPlan) -> bool:
-        """Return whether this plan goes beyond the ``confirmed`` plan.
+        """Return whether this plan contains anything that the operator did not approve in ``confirmed``.
 
-        This is the case if it adds a change, a manual edit or a warning, or deploys a node by a different method.
+        This can be another change, manual edit or warning. It can also be a node that now runs Fuel tasks instead of
+        having its options written directly, or the reverse.
         """
         new_caveats = {*self.interruptions, *self.warnings} - {*confirmed.interruptions, *confirmed.warnings}
         return bool(new_caveats or self._list_effects() - confirmed._list_effects())

@@ -126,10 +126,12 @@ class TransactionResult:
         return {result.node: result.task for result in failed if result.node not in {MASTER_UID, *offline_ids}}
 
     def find_failures(self, offline_ids: Collection[str] = ()) -> Iterator[RolloutFailedError]:
-        """Yield the errors of a finished transaction, which may have failed even if its status is ``ready``.
+        """Yield the errors of a finished transaction.
 
-        One failure leaves many other tasks unfinished, so only the root cause is reported. ``offline_ids`` are the
-        nodes that Nailgun currently lists as offline.
+        Nailgun can report success (``ready``) although some tasks never ran, so the task results are checked too. If a
+        task failed, the tasks that were left unfinished as a result are not reported.
+
+        ``offline_ids`` are the nodes that Nailgun currently lists as offline.
         """
         if self.is_stopped:
             yield RolloutFailedError(f"transaction {self.id} was stopped in Fuel", hint=f"to continue, {RETRY_HINT}")
@@ -235,8 +237,8 @@ class RolloutReport(NoTruthValue):
             rollout or an earlier one (U39).
         has_started: Whether any node was processed, even if only to finish an earlier rollout.
         failures: The values that failed in this rollout, including unsuccessful retries (U39).
-        unfinished_keys: The keys that remain blocked until a rollout succeeds, but that can be deployed without
-            ``--retry`` (U39).
+        unfinished_keys: The keys that are blocked because their rollout has not finished. The next ``deploy`` includes
+            them without needing ``--retry`` (U39).
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"

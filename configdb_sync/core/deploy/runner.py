@@ -49,9 +49,10 @@ from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcome
 def run_rollout(rollout: Rollout) -> RolloutReport:
     """Run a rollout until it completes or a batch fails, and return its report.
 
-    An error is raised only if nothing has been changed yet. Later errors are added to the report. If an exception
-    propagates, including ``KeyboardInterrupt``, notes about any unfinished batch and stopped services are attached to
-    it (U39).
+    Errors are raised until the rollout makes its first change. After that, they are added to the report.
+
+    An unexpected exception or ``KeyboardInterrupt`` can still end the rollout without a report. Notes about any
+    unfinished batch and stopped services are then attached to the exception (U39).
     """
     try:
         _deploy(rollout)

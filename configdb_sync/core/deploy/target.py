@@ -28,7 +28,7 @@ class RolloutSelection:
 
     Attributes:
         node_ids: The selected nodes, or None for all nodes.
-        transactions: Access to Nailgun transactions, or None if Nailgun is not used.
+        transactions: Access to Nailgun transactions, or None if Nailgun is not configured.
     """
 
     node_ids: Collection[str] | None
@@ -61,7 +61,8 @@ class RolloutSelection:
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         """Return the undeployed changes of the given nodes, by node ID.
 
-        A previously failed change is included only for nodes on which it has been unblocked.
+        Changes that are blocked on a node are omitted. For example, a change that failed earlier is included only after
+        a retry has unblocked it for the node's batch.
         """
         nodes = self._find_changes(node_ids, replace(self.options, is_retry=False).admission)
         return {

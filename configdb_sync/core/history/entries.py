@@ -25,8 +25,8 @@ class ChangeEntry:
 
     Attributes:
         change: The change, excluding the rules in ``taken_over``.
-        taken_over: The previous versions of rules that changed only their owner. A rule's owner (``manager``) is the
-            overrides file that declares it.
+        taken_over: The rules that only received a new owner, as they were before the change. A rule's owner
+            (``manager``) is the overrides file that declares it.
     """
 
     environment_id: int
@@ -67,8 +67,8 @@ class RunDetails:
 
     Attributes:
         report: The run's report under the keys ``json``, ``text`` and ``markdown``, or None if no report is stored.
-        errors: Errors from reading the change history. If there are any, a change that is newer than this sync may have
-            been missed.
+        errors: Set if the caller asked for the ``last`` history entry, but the override changes could not be read. This
+            sync is then the last known entry, but a newer change may exist.
     """
 
     run: StoredRun
@@ -79,7 +79,7 @@ class RunDetails:
 
 @dataclass(frozen=True)
 class ChangeDetails(ChangeEntry):
-    """A change, including the differences that it made to raw documents.
+    """A history entry for a change, with a diff of any values or raw overrides that it wrote directly.
 
     ``differences`` maps each changed block to its masked differences, or to None if the required document versions are
     no longer stored.

@@ -105,7 +105,10 @@ def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]
 
 
 def guess_option_key(path: KeyPath) -> str | None:
-    """Return the service option that a key like ``SERVICE.SECTION.OPTION`` was probably meant to be (U25)."""
+    """Return the correct spelling of a service option that was written as a dotted key, or None (U25).
+
+    For example, ``nova.DEFAULT.debug`` probably means ``nova.conf:DEFAULT/debug``.
+    """
     if match := _GUESSED_OPTION.fullmatch(".".join(path)):
         for resource_type, file_name in FILE_NAMES.items():
             if match["service"] in {resource_type, resource_type.removesuffix("_config"), file_name.partition(".")[0]}:
@@ -117,8 +120,8 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
     """Return up to five keys that resemble ``path``, the closest first (U25).
 
     A key is suggested if one of its segments is spelled slightly differently, or if it has the same name under another
-    top-level key. Service options with the same name are suggested too. If ``path`` looks like a mistyped service
-    option and its parent key does not exist, that option is suggested first.
+    top-level key. Service options with the same name are suggested too. For a service option in the wrong notation,
+    such as ``nova.DEFAULT.debug``, the first suggestion is the correct notation.
 
     >>> suggest_keys([{"debug": False, "verbose": True}], ("degub",))
     ['debug']

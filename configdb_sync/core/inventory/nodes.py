@@ -137,8 +137,8 @@ class Inventory:
         data_sources: The ``data_sources`` setting of the last sync.
         vacant_levels: ConfigDB levels that do not belong to an existing node. They may still hold raw overrides.
         missing_ids: The nodes that the last full sync did not find. They may have been removed or just powered off.
-        removed_nodes: Nodes that no longer exist, but whose data has not been deleted with ``node forget``. They can
-            only be selected by name.
+        removed_nodes: Nodes that no longer exist, but whose data has not been deleted with ``node forget``. Selecting a
+            role or all nodes does not include them, but they can be selected by name.
     """
 
     addresses: Addresses
@@ -217,10 +217,10 @@ class Inventory:
         return list(dict.fromkeys(selected_nodes) or self.nodes)
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
-        """Return the full ConfigDB level path for a path that a user specified, such as ``(("nodes", "<FQDN>"),)``.
+        """Expand a level path that a user specified into the path under which ConfigDB stores the node.
 
-        The node name is resolved, and any omitted parent levels are added. If ``allow_new`` is true, the path may refer
-        to a node that has not been synced yet.
+        The user may give any name of the node, and omit parent levels. For example, ``nodes=node-46`` may become
+        ``cluster=5,nodes=46``. If ``allow_new`` is true, the path may refer to a node that has not been synced yet.
 
         Raises ``SettingsError`` if the node is unknown, or if the path specifies the wrong parent level for the node.
         """

@@ -10,9 +10,10 @@ starts. The ``blocking`` module applies attempts to a node. An attempt has this 
                        v      |
     (none) --block-->   failed
 
-Both states block the change, so no cleanup is needed if a rollout is killed. The only difference is that a failed
-attempt requires ``--retry`` in the next rollout. A failed value remains recorded after it is corrected, because a later
-command may set the same value again.
+An unfinished attempt blocks the change just as a failed attempt does, so the nodes are protected even if a rollout is
+killed. The next rollout continues an unfinished attempt automatically, but requires ``--retry`` for a failed attempt.
+
+A failed value remains recorded after it is corrected, so that it is recognized if someone sets it again.
 
 This module performs no I/O.
 """
@@ -91,7 +92,7 @@ class AttemptEditor:
         return self._assess(self._finder.record(self.after.attempts, {})).release()
 
     def begin(self, rollout_id: str, keys: KeyDigests, first_ids: Collection[str], *, is_retry: bool) -> RuleSet:
-        """Record the planned change to ``keys`` as an attempt, and unblock it on the nodes in ``first_ids``.
+        """Record the start of a rollout, which blocks the change to ``keys`` on all nodes except ``first_ids``.
 
         If this rollout has already recorded a plan, the new plan replaces it.
         """
@@ -100,7 +101,7 @@ class AttemptEditor:
         return replace(self, before=rule_set, after=rule_set).admit(first_ids, is_retry=is_retry)
 
     def add(self, rollout_id: str, keys: KeyDigests, *, is_retry: bool) -> RuleSet:
-        """Record the planned change to ``keys`` as the newest attempt.
+        """Block the planned change to ``keys`` by recording it as the newest rollout attempt.
 
         If an existing attempt already covers the change, that attempt is reused.
         """
@@ -134,9 +135,10 @@ class AttemptEditor:
         Args:
             failure: The details of the failure, including the failed nodes.
             withdrawn_ids: The nodes that have not passed their checks. The change is blocked on these nodes again.
-            preexisting: The overridden keys that were already in the failed nodes' files before the rollout. If the
-                batch deployed nothing else, the failure is attributed to these keys, and they are all blocked.
-            unverified: The preexisting keys that no rollout has checked. They are blocked with the rest of the change.
+            preexisting: The overridden keys that were already in the failed nodes' files before the rollout. They are
+                blocked as the cause of the failure if the batch brought no new change to these nodes.
+            unverified: The keys in ``preexisting`` that no rollout has checked. They may have caused the failure too,
+                so they are blocked even if the batch did bring a new change.
         """
         started = [entry for entry in self.after.attempts if set(entry.started_ids).intersection(failure.node_ids)]
         if not started:
@@ -160,11 +162,13 @@ class AttemptEditor:
     def block(self, failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> RuleSet:
         """Block ``keys`` that caused a failure when Fuel deployed them outside a rollout (U42).
 
-        The failed nodes return to their previous overrides. Other nodes do so only if the failed values are not
-        deployed on them yet.
+        The effect depends on the node:
 
-        The nodes in ``new_ids`` were just installed and have no previous overrides. They receive the overrides that any
-        node added in the future would receive.
+        - A failed node returns to its previous overrides.
+        - A healthy node on which the new values are already deployed keeps them.
+        - A node on which the new values are not deployed yet returns to its previous overrides.
+        - A newly installed node (``new_ids``) has no previous overrides. It receives a default that is derived from the
+          overrides that the existing nodes keep.
         """
         values, previous = self._revoke(keys)
         attempts = list(self.after.attempts)
@@ -184,15 +188,15 @@ class AttemptEditor:
     ) -> RuleSet:
         """Record that the batches in progress have ended.
 
-        A node keeps the change if the change is deployed there. On all other nodes, the change is blocked again.
+        Nodes on which the change is deployed keep it. By default, it is blocked again on the other nodes.
 
         Args:
             passed: The keys that the batches deployed, if the rollout succeeded. Their values are unblocked on all
                 nodes.
             discarded_id: The ID of a rollout whose attempt is no longer needed and should be deleted.
             open_ids: The nodes in a batch that is still unfinished. The change remains unblocked on these nodes.
-            unfinished_ids: The nodes that have received only part of the change. The change remains unblocked on these
-                nodes unless it has failed.
+            unfinished_ids: The nodes that have received only part of the change. They may still receive the rest,
+                provided that the change has not been recorded as failed.
         """
         deployed: dict[tuple[str, KeyPath], StableOverrides] = {}
         for attempt in self.after.attempts:

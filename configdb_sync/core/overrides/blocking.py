@@ -91,7 +91,8 @@ class NodeOverrides:
     def list_setters(self, value: AttemptedValue) -> list[Override]:
         """Return the overrides that set ``value``, which a rollout tried to deploy.
 
-        The list is empty if the overrides set only part of the value.
+        If ``value`` changes several keys of a mapping, the overrides must match all of them. Otherwise the list is
+        empty.
         """
         setters: list[Override] = []
         for leaf in value.leaves:
@@ -124,9 +125,10 @@ class NodeOverrides:
         return value.removed_scope.matches(self.node) and all(override.key != value.key for override in overrides)
 
     def introduces(self, value: AttemptedValue, stable: NodeOverrides) -> bool:
-        """Return whether these overrides add ``value``, compared with the node's previous (``stable``) overrides.
+        """Return whether these overrides set ``value`` and the node's previous (``stable``) overrides do not.
 
-        Setting an existing value in an additional data source is also treated as adding it.
+        Data sources are compared too. For example, the result is true if ``stable`` sets the value only in ``astute``,
+        and these overrides also set it in ``globals``.
         """
         if not self.has(value):
             return False
@@ -168,7 +170,10 @@ class BlockedChanges:
 
     @property
     def unfinished_keys(self) -> tuple[KeyPath, ...]:
-        """The blocked keys that the next rollout can deploy without ``--retry``."""
+        """The blocked keys that the next rollout can deploy without ``--retry``.
+
+        Either their rollout is only unfinished, or it failed and the change has since been corrected.
+        """
         return tuple(dict.fromkeys(value.key for value, attempt in self.values.items() if not attempt.needs_retry))
 
 
@@ -249,12 +254,15 @@ def is_for_missing_service(data: NodeData, override: Rule | RawOverride) -> bool
 
 
 def find_covering_block(data: NodeData, override: RawOverride) -> JsonOrAbsent:
-    """Return a block (a top-level value) that cancels the effect of a raw override on one node.
+    """Return the block (top-level value) to write at a node's level to keep a raw override from reaching the node.
 
-    When the block is written at the node's level, it hides the raw override at the higher level.
+    The block contains the node's base value. ConfigDB prefers it to a raw override at a higher level, such as the
+    environment.
 
-    Returns ``ABSENT`` in two cases. If the raw override adds a new top-level key, no block can remove that key. If the
-    raw override is itself at the node's level, writing the block would destroy it.
+    Returns ``ABSENT`` if the raw override cannot be hidden in this way:
+
+    - It adds a new top-level key. A block can replace a key's value, but cannot remove the key.
+    - It is stored at the node's own level, so the block would overwrite it.
     """
     source, levels, key = override.address
     if levels == data.node.levels:

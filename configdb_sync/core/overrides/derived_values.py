@@ -80,9 +80,10 @@ _MIN_SUBSTRING_LENGTH = 4
 
 
 def is_read_by_globals_task(source: str) -> bool:
-    """Return whether the ``globals`` task may read a data source.
+    """Return whether Fuel's ``globals`` task reads a data source in at least one Fuel release.
 
-    The task reads the ``override/`` files only in releases before Fuel 9.2.
+    The result is true for Fuel's base files, such as ``astute``. It is also true for the ``override/`` files, which the
+    task read before Fuel 9.2.
     """
     return source in BASE_SOURCES or source.startswith("override/")
 

@@ -43,8 +43,8 @@ from configdb_sync.errors import SettingsError
 def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
     """Return a proposal (a requested rule) that would recreate ``rule`` on nodes that have no overrides yet.
 
-    Flags that skip validation, such as ``new_key`` and ``change_type``, are set only where needed. Mistakes are
-    therefore still caught if someone edits the exported file later.
+    The proposal becomes an entry in an exported overrides file. Flags that skip validation, such as ``new_key`` and
+    ``change_type``, are set only where needed, so that validation still catches mistakes in later edits of the file.
     """
     nodes_in_scope = [
         replace(data, raw=())

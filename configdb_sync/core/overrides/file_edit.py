@@ -39,7 +39,8 @@ class FileEdit:
         name: The file's ``name`` field, which is recorded as the manager of its rules.
         proposals: The entries that have not expired.
         expired: The expiry times of the expired entries.
-        superseded: The IDs of rules to remove even without ``prune``, provided that this file manages them.
+        superseded: The IDs of rules that contradict an entry, such as ``ensure: absent`` for an option that now has a
+            value. If this file set one of these rules earlier, the rule is removed even without ``prune``.
     """
 
     name: str
@@ -78,8 +79,12 @@ class FileEdit:
     def is_difference(self, change: Change) -> bool:
         """Return whether a change should be reported as a difference between the file and the stored rules.
 
-        Three kinds of change are ignored: transferring a rule to this file, marking a rule as sensitive, and removing
-        an expired rule. These changes can occur even when a file is applied immediately after it was exported.
+        A file that has just been exported should show no differences. Applying it can still make the following changes,
+        so they are ignored:
+
+        - The file becomes the owner of a rule.
+        - A rule is marked as sensitive.
+        - An expired rule is removed.
         """
         added, removed = (
             {replace(rule, manager=None, sensitive=False) for rule in rules if not rule.is_expired(self.now)}

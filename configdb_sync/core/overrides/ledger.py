@@ -137,10 +137,10 @@ class Ledger:
 
     @property
     def needs_rules(self) -> bool:
-        """Whether the node's overrides were rendered from a rules document, which must therefore exist.
+        """Whether the node has blocks that were rendered while the environment had a rules document.
 
-        A node can have rendered blocks without a rules document, because raw overrides from higher levels are rendered
-        too.
+        If this is true and the document is missing, the rules have been lost. Rendered blocks alone would not prove a
+        loss, because they can also be copies of raw overrides that the node inherits from the environment.
         """
         return bool(self.revision and self.blocks)
 

@@ -92,7 +92,8 @@ class NodeData:
     def synced_digests(self) -> frozenset[KeyDigest]:
         """The digests of the overridden keys in the node's files, as recorded by the last sync (U42).
 
-        ``ledger.synced`` may instead contain digests from the ``watch`` command, which can include keys that were never
+        Use this property rather than ``ledger.synced`` to find out what was synced. ``OverrideView`` can replace that
+        field in memory with the digests that the ``watch`` command found in the files, even for keys that were never
         synced.
         """
         return self.ledger.synced if self.last_synced is None else self.last_synced
@@ -115,8 +116,9 @@ class NodeData:
         If ``keys`` is given, only those top-level keys are included. This is safe because rules on different top-level
         keys are independent.
 
-        If ``can_render`` is false, raw overrides cannot be copied to the node's level. A value at a more specific level
-        then hides them, as it does in ConfigDB.
+        ConfigDB prefers a node's value to an environment-wide raw override, so rendering normally copies the override
+        to the node's level. Pass ``can_render=False`` if the environment does not support rendering. The override is
+        then marked as hidden by the node's value.
         """
         values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
@@ -179,7 +181,7 @@ class NodeData:
         return is_caller_specific(source) or any(gap.data_source == source for gap in self.gaps)
 
     def find_unread_gaps(self, effective: Documents, key: str) -> list[HierarchyGap]:
-        """Return the Hiera hierarchy entries with unknown contents that may take precedence for a top-level key."""
+        """Return the parts of the Hiera hierarchy that could not be read and might hide a top-level key."""
         depths = (index for index, source in enumerate(self.hierarchy) if key in effective.get(source, {}))
         search_depths = {key: next(depths, len(self.hierarchy))}
         return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]

@@ -103,9 +103,12 @@ def _list_other_plugins(settings: Document) -> list[str]:
 def is_service_missing(resource_type: str, missing_types: Collection[str]) -> bool:
     """Return whether an entry in ``configuration`` belongs to a service that is not on the node.
 
-    ``missing_types`` is the result of ``find_missing_types``. A type that is not in ``OPTION_PATHS``, such as
-    ``swift_proxy_config``, is assigned to an OpenStack project by its prefix. All other entries, such as ``package`` or
-    a plugin's custom type, apply to every node.
+    ``missing_types`` comes from ``find_missing_types``. The result depends on the entry's Puppet resource type:
+
+    - A type in ``OPTION_PATHS`` is missing if ``missing_types`` contains it.
+    - A type that only shares a project prefix, such as ``nova_``, with types in ``OPTION_PATHS`` is missing if all of
+      those types are missing.
+    - Any other type, such as ``package`` or a plugin's custom type, is never missing.
     """
     resource_type = normalize_type(resource_type)
     if resource_type in OPTION_PATHS:

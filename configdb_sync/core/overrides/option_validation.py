@@ -212,7 +212,11 @@ def describe_unreached_readers(query: OptionQuery, facts: OptionFacts, planned: 
 
 
 def describe_repeated_sections(source: OptionSource) -> str | None:
-    """Return a warning if a file has a section twice. oslo.config merges the two, but Puppet's provider does not."""
+    """Return a warning if a section appears more than once in a configuration file, or else None.
+
+    The service merges repeated sections, but Puppet does not. A Fuel task might therefore delete options from those
+    sections when it next writes to the file.
+    """
     if not source.repeated_sections:
         return None
     return sanitize_line(

@@ -38,7 +38,8 @@ _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
 class Assignment:
     """A key and its new value, as returned by ``unwrap_value``.
 
-    ``spelling`` is the value as the user typed it. The value's type is only converted if ``spelling`` is set.
+    ``spelling`` is the value as the user typed it. If it is set, the value is converted to the type of the key's
+    current value. If it is None, the value must already have the right type.
     """
 
     key: KeyPath

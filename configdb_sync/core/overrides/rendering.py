@@ -74,7 +74,11 @@ class Rendering:
 
     @property
     def unstoppable(self) -> list[RawAddress]:
-        """The raw overrides that failed in a rollout but cannot be blocked, because ConfigDB always applies them."""
+        """The raw overrides that failed in a rollout, but that the node still receives.
+
+        Rendering cannot hide a raw override that adds a new top-level key or is stored at the node's own level. See
+        ``find_covering_block``.
+        """
         blocked_raw = self.blocked_changes.raw.items()
         return [address for address, attempt in blocked_raw if attempt.needs_retry and address not in self.stopped]
 
@@ -475,10 +479,12 @@ def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -
 
 
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
-    """Yield the pairs of conflicting role rules. In each pair, the rule with the shorter key comes first.
+    """Yield pairs of rules that give the same key different values for two of a node's roles.
 
-    ``rules`` must be one node's active rules, sorted by precedence. A pair is omitted if a node-specific rule also sets
-    the key, because that rule takes precedence over both.
+    ``rules`` must be the node's active rules, sorted by precedence. If one rule sets a parent key of the other
+    (``rabbit`` and ``rabbit.user``), it comes first in the pair.
+
+    There is no conflict if a rule for the node itself also sets the key, because it takes precedence over both roles.
     """
     node_keys = [rule.key for rule in rules if rule.scope.kind == "node"]
     role_rules = [rule for rule in rules if rule.scope.kind == "role"]

@@ -111,7 +111,10 @@ class OverrideStatus:
 
     @property
     def is_ineffective(self) -> bool:
-        """Whether the override is active, but either affects no node or has a problem on some node (U25)."""
+        """Whether the override affects no node, or is blocked or shadowed on at least one node (U25).
+
+        See ``NodeState.is_problem`` for the kinds of shadowing that matter. The result is false for an expired rule.
+        """
         return not self.is_expired and (not self.has_effect or any(state.is_problem for state in self.nodes.values()))
 
     def group_nodes(self) -> dict[NodeState, list[str]]:
@@ -171,7 +174,7 @@ class ValueChange:
     Attributes:
         before, after: The masked old and new values, or ``ABSENT`` if the key does not exist. For a service option that
             was not overridden before, ``before`` is the current value on the nodes (U38).
-        before_origin: Where the current value of such a service option comes from.
+        before_origin: Where ``before`` comes from, if it is a service option's current value on the nodes.
         hidden_by: A higher-priority data source whose unchanged value hides this change from lookups.
     """
 

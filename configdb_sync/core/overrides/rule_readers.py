@@ -79,8 +79,11 @@ def describe_fragment(key: KeyPath, tasks: Collection[str] | None) -> str:
 def find_fragment_warnings(rendering: Rendering, reader_map: ReaderMap | None) -> Iterator[OverrideWarning]:
     """Yield a warning for each rule that creates a top-level mapping with only some of the expected keys.
 
-    Validation normally rejects such a rule. It can still exist if it was stored before that check was introduced, or if
-    another rule supplied the rest of the mapping and was later removed.
+    For example, a rule for ``a.b`` does this if ``a`` does not exist. Validation rejects new rules of this kind, but a
+    stored rule can still be affected in two cases:
+
+    - The rule was stored before the validation was introduced.
+    - Another rule supplied the rest of ``a``, and has since been removed.
     """
     for rule in rendering.rules:
         if (tasks := find_fragment_readers(rendering.data, rule, rendering.rules, reader_map)) != []:

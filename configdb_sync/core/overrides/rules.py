@@ -40,7 +40,10 @@ _FIELD_NAMES_KEY = "rule_fields"
 
 @dataclass(eq=False)
 class DamagedRulesError(ConfigDBError):
-    """The rules document is unreadable, or it is missing although overrides have been rendered from it."""
+    """The document that stores the rules in ConfigDB is unreadable or has been lost.
+
+    A missing document is considered lost if a node still has overrides that were rendered from it.
+    """
 
     hint: str = "restore the rules from a backup, or replace them with `configdb-sync override apply FILE --force`"
 
@@ -189,7 +192,10 @@ class Rule:
         return Provenance(self.scope, self.author, self.created_at, self.reason, self.expires_at)
 
     def is_expired(self, now: datetime) -> bool:
-        """Return whether the rule has expired. Expired rules are kept, because the clock may be wrong."""
+        """Return whether the rule has expired at ``now``.
+
+        Expiry does not delete a rule from ConfigDB, so that a wrong system clock cannot destroy rules.
+        """
         return self.expires_at is not None and self.expires_at <= now
 
     def mask(self, masker: Masker) -> Rule:
@@ -209,10 +215,12 @@ class Rule:
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
     def takes_over(self, other: Rule) -> bool:
-        """Return whether this rule differs from ``other`` only in the overrides file that owns it (U28).
+        """Return whether this rule is the same as ``other``, but has a different owner (an overrides file) (U28).
 
-        Such a *takeover* is not treated as a change to the rule. The ``sensitive`` flag is ignored, because an exported
-        file replaces secrets with references, and referenced values are always marked as sensitive.
+        A change of owner is called a *takeover*, and is not treated as a change to the rule.
+
+        The comparison ignores the ``sensitive`` flag, because merely exporting and applying a file can set it. The
+        export replaces each secret with a variable reference, and ``apply`` marks all referenced values as sensitive.
         """
         return (
             self.manager != other.manager and replace(self, manager=other.manager, sensitive=other.sensitive) == other
@@ -384,7 +392,8 @@ class Attempt:
         rollout_id: The rollout that recorded the attempt. Empty if the change was recorded only after it had failed.
         started_ids: The nodes whose batch has started. They receive the change before they have passed their checks.
         failure: None unless a task or a check has failed.
-        is_corrected: Whether at least one of the values is no longer set by the overrides.
+        is_corrected: Whether the overrides have since stopped setting at least one of the values, for example because
+            the operator fixed a typo. A corrected change can be deployed without ``--retry``.
     """
 
     values: tuple[AttemptedValue, ...]

@@ -49,10 +49,10 @@ def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documen
 
 
 def is_secret_key(key: Path, documents: Iterable[Document]) -> bool:
-    """Return whether a key holds a secret.
+    """Return whether a key holds a secret, judging by its name or by the keys next to it in ``documents``.
 
-    A key holds a secret if its name suggests so, or if another key in the same mapping labels it as a secret in any of
-    the ``documents``.
+    For example, ``db_password`` is secret because of its name. The ``value`` key is secret in
+    ``{name: db_password, value: x}`` and in ``{secret: true, value: x}``.
     """
     parents = (get_value(document, key[:-1]) for document in documents) if key[1:] else ()
     return is_secret_path(key) or any(
@@ -82,8 +82,9 @@ def add_secret_fields(bookkeeping: Document, fields: Collection[Path]) -> dict[s
 def mask_bookkeeping(data: Json, masker: Masker) -> Json:
     """Mask the secrets in one of configdb-sync's internal (``bookkeeping``) documents, which may be damaged.
 
-    These documents do not store values under their usual key paths, so a secret cannot be located precisely. If a
-    top-level key contains any secret, each value for that key is masked entirely.
+    These documents do not store values under their usual key paths, so a secret cannot be located precisely. Everything
+    under the secret's top-level key is therefore masked. For example, if ``rabbit.password`` is one of the masker's
+    secret keys, the value of a rule for ``rabbit.user`` is masked too.
     """
     secret_top_level_keys = {key[0] for key in masker.secret_keys}
 

@@ -97,14 +97,20 @@ def parse_option(path: KeyPath) -> ServiceOption | None:
 
 
 def normalize_type(name: str) -> str:
-    """Return Puppet's resource type for an entry of ``configuration``, which Fuel 9.0 may name differently."""
+    """Convert a Fuel 9.0 name under ``configuration`` to Puppet's resource type.
+
+    For example, ``cinder`` becomes ``cinder_config``. All names that are not specific to Fuel 9.0 are returned
+    unchanged.
+    """
     return _TYPES_BY_9_0_NAME.get(name, name)
 
 
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
-    """Return the service options in a node's documents whose path is at, above or below ``key``.
+    """Return the service options in a node's documents that ``key`` refers to.
 
-    Resource type names from Fuel 9.0 are converted to Puppet's names.
+    For example, ``configuration.nova_config`` refers to all options of that type, and
+    ``configuration.nova_config.DEFAULT/debug.value`` to one option. Fuel 9.0 type names, such as ``cinder``, are
+    converted to Puppet's names, such as ``cinder_config``.
     """
     if key[0] != CONFIGURATION_KEY:
         return _NO_OPTIONS
@@ -143,7 +149,8 @@ def find_changed_keys(before: Document, after: Document) -> Iterator[KeyPath]:
 def is_implied_difference(path: KeyPath, parents: Collection[JsonOrAbsent]) -> bool:
     """Return whether a changed key is an ``ensure: present`` that was added or removed with the option's value.
 
-    A diff can omit such a key. ``parents`` contains the compared versions of the key's parent mapping.
+    Rendering adds ``ensure: present`` automatically when a rule sets an option, so a diff only needs to show the value.
+    ``parents`` contains the option's mapping on each side of the diff, such as ``{value: 4, ensure: present}``.
     """
     return is_ensure_key(path) and all(
         get_value(parent, ("ensure",)) == (ABSENT if get_value(parent, ("value",)) is ABSENT else PRESENT)
@@ -168,7 +175,10 @@ def describe_ensure_change(path: KeyPath, *, was_absent: bool, is_absent: bool) 
 
 
 def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
-    """Return a value without its ``ensure: present`` entries, so that it can be compared with a rule's value."""
+    """Return a rendered value without its ``ensure: present`` entries.
+
+    Rendering adds these entries to service options, so they must be removed before a comparison with a rule's value.
+    """
     for path, leaf in iter_option_leaves(key, value):
         if path != key and is_ensure_key(path) and leaf == PRESENT:
             value = replace_value(value, path[len(key) :], ABSENT)

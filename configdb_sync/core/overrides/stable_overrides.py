@@ -131,7 +131,10 @@ class StableFinder:
         return self._choose_version(data, key, (version for version in versions if version.digest != digest))
 
     def find_deployed(self, data: NodeData, key: KeyPath) -> OverrideVersion | None:
-        """Return the synced version of a key's overrides on a node if it is also deployed, or else None."""
+        """Return the version of a key's overrides that was last synced to a node, or None if it is not deployed yet.
+
+        If the key's deployment is not tracked, the version in the node's files is assumed to be deployed.
+        """
         entry = self.get_entry(data, key)
         if entry is None:
             return next((version for version in self._versions.iter_versions(data, key) if version.is_in_files), None)

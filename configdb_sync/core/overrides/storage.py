@@ -93,10 +93,11 @@ class OverrideStorage:
         return RuleSet.from_document(document)
 
     def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
-        """Return the rules, after checking that the rules document has not been lost.
+        """Return the rules. Raises ``DamagedRulesError`` if the rules document is unreadable or has been lost.
 
-        Raises ``DamagedRulesError`` if the document is unreadable, or if it is missing although rules were rendered at
-        one of these levels.
+        A missing document normally means that no rule has been set yet. To detect a loss, this method checks the nodes
+        at ``level_paths``. If one of them has overrides that were rendered from rules, the document must once have
+        existed.
         """
         rule_set = self.read_rules()
         if rule_set.revision == 0:
@@ -150,11 +151,14 @@ class OverrideStorage:
     ) -> bool:
         """Store the rules if the stored document still equals ``previous``, and return whether they were stored.
 
-        Without an ETag the write cannot be conditional, so the document is compared with ``previous`` first.
+        The server enforces this condition with ``etag``. If ``etag`` is None, this method reads and compares the
+        document itself before writing.
 
-        The document is read back to confirm the write. The write succeeded if its history entry is present, even if
-        someone else has written since. A write without a history entry cannot always be confirmed, so it must be safe
-        to repeat.
+        The document is then read back to confirm the write:
+
+        - Normally, the write is confirmed if its history entry is present, even if someone else has written since.
+        - If ``has_history_entry`` is false, the stored rules must match ``rule_set``. Someone else's later write can
+          then make a successful write look like a failure, so the caller's change must be safe to repeat.
         """
         if etag is None:
             current_document, _ = self.read_rules_document()

@@ -38,9 +38,11 @@ def check_and_change(
 ) -> ResultT:
     """Check new service option values against the services on the nodes, and then apply the change.
 
-    The ``change`` callback performs the change, and must accept a ``dry_run`` argument. The first call determines which
-    options to check. After the check, the callback may be called again with an additional ``secret_options`` argument,
-    which it must pass to its ``OverrideEditor``.
+    The ``change`` callback performs the change, and must accept a ``dry_run`` argument. It is called up to twice:
+
+    1. The first call determines which options to check. If the nodes can be queried (``can_inspect``), it is a dry run.
+    2. A second call follows if the change still has to be stored, or if the check found secret options. It receives an
+       additional ``secret_options`` argument, which the callback must pass to its ``OverrideEditor``.
 
     Returns:
         The result of ``change``, extended with option warnings and the options' old values.

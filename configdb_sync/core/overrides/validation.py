@@ -72,7 +72,11 @@ class Untyped:
     text: str = field(repr=False)
 
     def parse(self) -> Json:
-        """Parse the text. Lists, mappings and quoted strings are YAML. Raises ``SettingsError``."""
+        """Convert the text to a value. Raises ``SettingsError`` if the text is empty or invalid.
+
+        Text that starts like a list, a mapping or a quoted string, such as ``[a, b]``, is parsed as YAML. Numbers,
+        ``true``, ``false`` and ``null`` become the corresponding Python values. Any other text remains a string.
+        """
         if not self.text:
             raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
         if self.text.startswith(_YAML_STARTS):
@@ -257,8 +261,9 @@ def validate_and_convert_value(
 
     Three checks run in order:
 
-    1. The rule must be applicable to at least one node. On the other nodes it is reported as blocked. A rule on a
-       nested key must not replace a manifest's default mapping on any node.
+    1. The rule must be applicable to at least one node. On the other nodes it is reported as blocked. In addition, a
+       rule for ``a.b`` must not create the mapping ``a`` on a node whose manifests rely on a default for ``a``, because
+       the default's other keys would be lost.
     2. The key must exist, because a misspelled key would be deployed without any effect. ``new_key`` skips this check.
     3. The value must have the same type as the value that it replaces, or be convertible to that type. ``change_type``
        skips this check.
@@ -517,7 +522,10 @@ def _parse_scalar(text: str) -> Json:
 
 
 def check_conflicts(rules: Sequence[Rule], added_rules: Collection[Rule], nodes: Iterable[Node], now: datetime) -> None:
-    """Raise ``RuleConflictError`` if an added rule conflicts with another on a node, now or after a rule expires."""
+    """Raise ``RuleConflictError`` if an added role rule disagrees with the rule for another role of the same node.
+
+    The check is repeated for each future expiry time, because a temporary rule can hide a conflict until it expires.
+    """
     top_keys = {rule.key[0] for rule in added_rules if rule.scope.kind == "role"}
     related_rules = [rule for rule in rules if rule.key[0] in top_keys]
     sample_nodes_by_rules = {tuple(select_active_rules(related_rules, node, now)): node for node in nodes}

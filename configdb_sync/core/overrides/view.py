@@ -96,11 +96,13 @@ class OverrideView:
     def choose_representatives(
         self, nodes: Sequence[Node], rule_set: RuleSet, describe: Callable[[Node], Hashable] = lambda _: None
     ) -> dict[str, Node]:
-        """Group equivalent nodes, and map each node ID to the first node in its group.
+        """Group equivalent nodes, so that the caller needs to read only one node of each group.
 
-        Nodes are equivalent if the overrides are known to have the same effect on them. See
-        ``tracking.equivalent_nodes``. ``describe`` returns any additional node properties that must be equal within a
-        group.
+        The result maps each node ID to the first node in its group. Nodes are equivalent if the overrides are known to
+        have the same effect on them (see ``tracking.equivalent_nodes``).
+
+        To split the groups further, pass a ``describe`` function. Two nodes then share a group only if the function
+        returns the same value for both.
         """
         # Do not group nodes while a change is blocked, because each node may be keeping different overrides.
         if len(nodes) < 2 or rule_set.attempts or not self.is_tracker_current(self.now):
@@ -126,10 +128,12 @@ class OverrideView:
         *,
         include_removed: bool = False,
     ) -> list[OverrideStatus]:
-        """Return the rules, followed by the raw overrides.
+        """Return the status of each rule, followed by the status of each raw override.
 
-        If ``nodes`` is given, only overrides that apply to those nodes are returned. If ``include_removed`` is true,
-        removed overrides are appended if their values are still in use.
+        Args:
+            nodes: If given, list only the overrides that apply to these nodes.
+            include_removed: Also list overrides that have been removed, but whose values are still in use on a node.
+                They come last.
         """
         rule_set = self.storage.read_rules()
         masker = self.storage.load_masker(self.base_masker, rule_set)

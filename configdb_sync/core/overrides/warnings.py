@@ -96,8 +96,10 @@ def find_state_warnings(
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each blocked or shadowed override. By default, all of the node's overrides are checked.
 
-    Being shadowed by a more specific rule is normal and is not reported. Overrides that are blocked by a rollout are
-    reported by ``find_blocked_change_warnings``.
+    Two cases produce no warning here:
+
+    - A rule is shadowed by a more specific rule, such as a role's rule by a node's rule. This is normal.
+    - An override is blocked because its rollout failed or did not finish. ``find_blocked_change_warnings`` reports it.
     """
     if overrides is None:
         overrides = [*rendering.rules, *rendering.data.raw]
@@ -161,8 +163,9 @@ def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[Ove
 def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
     """Yield a warning for each ``configuration`` subkey that does not contain Puppet resources (U38).
 
-    From Fuel 9.2 on, such a subkey prevents Fuel tasks from writing new service options. It is reported only if the
-    node has overridden service options.
+    From Fuel 9.2 on, Fuel tasks expect the subkeys of the Hiera key ``configuration`` to contain Puppet resources. If a
+    subkey contains other data, the tasks do not write new service options. This matters only for nodes with overridden
+    service options, so other nodes produce no warning.
     """
     entries = find_blocking_entries(rendering.effective)
     for key in entries if entries and list_desired_options(rendering) else ():
@@ -176,7 +179,11 @@ def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarni
 
 
 def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override that an unread part of the Hiera hierarchy may shadow (U33)."""
+    """Yield a warning for each override that might be shadowed by Hiera data that is not in ConfigDB (U33).
+
+    A node's Hiera hierarchy can have entries whose contents configdb-sync has not read. If Hiera finds the key in one
+    of those entries first, Puppet does not receive the override.
+    """
     for override in overrides:
         key = override.key
         gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
@@ -200,7 +207,11 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
 
 
 def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each raw override whose key was probably meant as a service option or nested key (F11)."""
+    """Yield a warning for each raw override whose key was probably meant as a service option or nested key (F11).
+
+    For example, a raw override of ``rabbit.user`` creates a top-level key with a dot in its name. It does not change
+    ``user`` in the ``rabbit`` block.
+    """
     # Several levels or data sources may have the same mistake, which needs only one warning.
     yield from dict.fromkeys(
         OverrideWarning(WarningKind.LITERAL_KEY, override.key, message)
@@ -210,10 +221,10 @@ def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[Over
 
 
 def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
-    """Yield warnings about ``notify`` parameters in the node's service options (U38).
+    """Yield a warning for each data source in which a service option has Puppet's ``notify`` parameter (U38).
 
-    From Fuel 9.2 on, Fuel tasks may fail to write new service options while this Puppet parameter is set. It is
-    reported only if one of ``rules`` sets a service option on the node.
+    From Fuel 9.2 on, Fuel tasks may fail to write new service options while ``notify`` is set. The check is skipped if
+    none of ``rules`` sets a service option on the node, because the rules are then unaffected.
     """
     if not any(rule.option_parameters and rule.scope.matches(rendering.data.node) for rule in rules):
         return
@@ -245,7 +256,7 @@ def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Mask
 def find_expiry_warnings(
     rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
 ) -> Iterator[OverrideWarning]:
-    """Yield a warning for each expired rule whose key is about to change in the node's files (U27)."""
+    """Yield a warning for each expired rule whose value the sync is about to remove from the node's files (U27)."""
     synced_keys = {entry.key for entry in rendering.data.ledger.synced}
     for rule in rules:
         if not (rule.is_expired(now) and rule.key in synced_keys and rule.scope.matches(rendering.data.node)):
@@ -265,8 +276,10 @@ def find_globals_input_warnings(
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each changed key that Fuel's ``globals`` task uses to compute other keys.
 
-    ``before`` and ``after`` are two versions of a node's data. Only the task's known inputs are compared: the keys of
-    ``DERIVED_KEYS``, and the ``input_key`` of each entry in ``copies``.
+    The computed keys keep their old values until the task runs again.
+
+    ``before`` and ``after`` are the node's data before and after the change. A key is known to be an input of the task
+    if it is listed in ``DERIVED_KEYS``, or is the ``input_key`` of an entry in ``copies``. Other keys are not compared.
     """
     derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
         DERIVED_KEYS
@@ -318,9 +331,13 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
 
 
 def find_held_back_values(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
-    """Yield the values in a raw override that used to match Fuel's values, but that Fuel has since changed.
+    """Yield the values in a raw override that hide a newer value from Fuel.
 
-    ``previous_values`` is the node's last uploaded values document for the data source.
+    A raw override contains a whole block, including values that were only copied from Fuel, such as a password. If Fuel
+    later changes the password, the node still receives the old copy.
+
+    Fuel's changes are detected by comparing the current values with ``previous_values``, the values that were last
+    uploaded for the override's data source.
     """
     source, _, top_key = override.address
     values = data.values[source]
@@ -342,8 +359,9 @@ def find_held_back_values(data: NodeData, override: RawOverride, previous_values
 def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
     """Yield each list that Fuel has changed since ``rule`` first overrode it.
 
-    ``previous_values`` maps data sources to their last uploaded values. It includes only the data sources that have
-    changed since that upload.
+    The rule replaces the whole list, so Fuel's change does not reach the node.
+
+    ``previous_values`` maps each data source that has changed since the last upload to the values of that upload.
     """
     for key, source in product(rule.lists, data.values):
         list_id = source, key, rule.review_digest

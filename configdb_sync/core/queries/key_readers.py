@@ -49,8 +49,10 @@ class KeyReaders:
     def default_merge(self) -> MergeStrategy:
         """The merge behavior to use when the caller does not specify one.
 
-        The default is the behavior used by the tasks that read the key. A first-match lookup is used instead if the
-        tasks have different behaviors, or if their lookup would fail.
+        - Normally, this is the behavior of the tasks that read the key, so that the lookup returns the same value as in
+          Puppet.
+        - If the tasks use different behaviors, or their lookup would fail, it is a first-match lookup.
+        - If no task is known to read the key, it is ``assumed_merge``.
         """
         if not (readers := self.readers):
             return self.assumed_merge
@@ -65,7 +67,8 @@ class KeyReaders:
 def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: KeyPath) -> KeyReaders:
     """Return the tasks that may read a key on a node.
 
-    If no such task is known, the result lists both first match and deep merge as possible merge behaviors.
+    If no task is known to read the key, Puppet's merge behavior is unknown too. The result's ``errors_by_merge`` then
+    lists two likely behaviors: first match and deep merge.
     """
     plausible_merges: dict[MergeStrategy, str | None] = {MergeStrategy.FIRST: None, MergeStrategy.DEEP: None}
     # All Fuel tasks read service options with a merging lookup.

@@ -38,9 +38,11 @@ def look_up(
 ) -> tuple[LookupResult, Masker]:
     """Look up a key on ``nodes``, and return the result together with the masker that hides its secrets.
 
-    If the node settings come from ConfigDB, ``stored`` is the object that read them. If they come from files,
-    ``stored`` is None, and ``open_client`` is called to ask ConfigDB which values are secret. ``merge`` defaults to the
-    merge behavior of the tasks that read the key.
+    Args:
+        merge: The merge behavior, or None to use the same behavior as the tasks that read the key.
+        stored: The object that read ``nodes`` from ConfigDB, or None if they were read from Hiera files.
+        open_client: Connects to ConfigDB to find out which values are secret. It is needed only if ``stored`` is None,
+            because ``stored`` already has a client.
 
     Raises:
         SettingsError: The nodes have different values, or the lookup would fail in Hiera.

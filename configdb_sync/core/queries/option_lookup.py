@@ -30,7 +30,8 @@ def add_option_facts(
 ) -> LookupResult:
     """Return a copy of ``lookup`` with the option value and description that the nodes reported.
 
-    The value from Hiera is kept unless a node reported a different value.
+    ``lookup`` contains the value from Hiera. If the service's configuration on the nodes has a different value, the
+    result contains the service's value instead, with a note about the difference.
 
     Raises:
         SettingsError: The nodes have different values for the option.

@@ -28,7 +28,7 @@ class LookupResult(NoTruthValue):
     """The result of looking up a key as Puppet would.
 
     Use the ``value`` attribute to get the value. Using the result itself as a condition, or comparing it with a value,
-    raises ``TypeError`` (F11).
+    raises ``TypeError``. Otherwise, ``if result:`` would succeed even if the value were ``False`` (F11).
 
     Attributes:
         node_ids: The selected nodes, which all have the same value.
@@ -136,16 +136,16 @@ class Comparison(NoTruthValue):
     def has_differences(self) -> bool:
         """Whether any key differs.
 
-        Do not test whether ``keys`` is empty instead. If the caller asked to compare a specific key, ``keys`` can
-        include that key even though its values are equal.
+        Use this property rather than ``bool(comparison.keys)``. If you compare one specific key, ``keys`` can list that
+        key even though its values are equal.
         """
         return any(len(differences) > 1 or len(differences[0].groups) > 1 for differences in self.keys)
 
     def count_by_block(self) -> dict[tuple[str, KeyPath], KeyCounts]:
-        """Count the differences in each block, and sort the blocks by descending count.
+        """Count the differences in each block. The block with the most differences comes first.
 
-        The result is indexed by data source and top-level key. If the comparison was restricted to ``key``, its direct
-        subkeys are used instead of top-level keys.
+        The result maps (data source, top-level key) pairs to their counts. If only one key was compared, such as
+        ``rabbit``, there is instead one count for each of its direct subkeys, such as ``rabbit.user``.
         """
         depth = len(self.key or ()) + 1
         keys_by_block = defaultdict(list)

@@ -51,21 +51,23 @@ class Pattern:
 
     @cached_property
     def required_text(self) -> str:
-        """A lowercase substring that every matching key name must contain, used as a fast first filter.
+        """A lowercase substring of the pattern. For speed, the search skips keys whose names do not contain it.
 
-        The filter does not apply to the parameters of a service option, such as ``value``.
+        The parameters of a service option, such as ``value``, are not skipped, because they can also match by the name
+        of their option.
         """
         *_, last_literal = re.split(r"[.*?\]]", self._glob.lower())
         return last_literal if self.value is None and last_literal.isascii() else ""
 
     def matches_key(self, path: KeyPath) -> bool:
-        """Return whether the pattern occurs in a key's dotted path, or in its service option notation.
+        """Return whether the pattern occurs in a key, written as ``rabbit.user`` or as ``nova.conf:DEFAULT/debug``.
 
-        The match must extend into the last segment of the key. For example, ``rabbit`` matches the ``rabbit`` key but
-        not ``rabbit.user``, whereas ``rabbit.*`` matches ``rabbit.user``. This avoids duplicate results, because a
-        matching mapping is already displayed with all of its subkeys.
+        In a search by key alone, the match must extend into the last segment of the key. For example, ``rabbit``
+        matches the ``rabbit`` key but not ``rabbit.user``, whereas ``rabbit.*`` matches ``rabbit.user``. This avoids
+        duplicate results, because a matching mapping is already displayed with all of its subkeys.
 
-        The restriction does not apply when searching for a value.
+        If the pattern also specifies a value, the match can be anywhere in the key, so ``rabbit`` does match
+        ``rabbit.user``.
         """
         is_option = _is_option_parameter(path)
         if is_option and self._anywhere.fullmatch(format_option_key(path) or ""):
@@ -96,7 +98,8 @@ class Pattern:
     def repeats_option(self, path: KeyPath, value: Json) -> bool:
         """Return whether listing this key would duplicate the search result for a service option.
 
-        This applies to the mapping that contains the option's parameters, and to the ``ensure: present`` parameter.
+        Hiera stores an option as a mapping, such as ``{value: true, ensure: present}``. The search already lists
+        ``value``, so the mapping itself and ``ensure: present`` are treated as duplicates.
         """
         if isinstance(value, dict):
             return bool(value) and all(_is_option_parameter((*path, name)) for name in value)
@@ -105,7 +108,8 @@ class Pattern:
     def probes_secret(self, masked_match: KeyMatch) -> bool:
         """Return whether showing a match would let the user confirm a guess about a secret.
 
-        The secret can be in the value or in the key name.
+        For example, if a search for the value ``abc`` listed ``rabbit.password``, the user would know the password even
+        though it is masked. A secret that is part of a key name can be guessed in the same way.
         """
         if self.value is not None and contains_mask(masked_match.value):
             return True

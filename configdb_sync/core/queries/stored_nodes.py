@@ -199,9 +199,10 @@ def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSett
 
 
 def load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level_paths: Sequence[LevelPath]) -> Masker:
-    """Return a masker for the documents at the given levels.
+    """Return a masker for the documents at the given ConfigDB levels.
 
-    Secret values are loaded in advance only for the first entry of ``level_paths``.
+    Only the documents at the first entry of ``level_paths`` are searched for secret values. To add the secret values of
+    other documents, call the masker's ``with_secrets_in`` method.
     """
     if base.show_secrets:
         return base

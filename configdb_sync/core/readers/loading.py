@@ -20,10 +20,12 @@ _NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
 def load_release(
     master: Master, environment_id: int, release: str | None, nailgun_tasks: TaskList | None, cache_file: Path | None
 ) -> ReaderMap | None:
-    """Return the reader map for an environment's Fuel release and the installed plugins.
+    """Return a map of which tasks may read which keys, for an environment's Fuel release and the installed plugins.
 
-    If Nailgun is unavailable, pass None for ``release`` and ``nailgun_tasks`` to use the cached values. The result is
-    None if the master does not have the release's manifests.
+    ``release`` and ``nailgun_tasks`` come from Nailgun. If you do not have them, pass None for both to reuse the
+    release and tasks of the cached scan.
+
+    Returns None if the master does not have the release's Puppet manifests.
     """
     cached_scan = read_cache(cache_file) if cache_file else None
     if release is None and cached_scan is not None:

@@ -117,7 +117,9 @@ class ReaderMap(msgspec.Struct, frozen=True):
     def keys(self) -> frozenset[str]:
         """The top-level keys that any task may read.
 
-        Puppet also looks up class parameters in Hiera. These keys are included only if the class was found on disk.
+        The result includes keys of the form ``CLASS::PARAMETER``, because Puppet automatically looks up class
+        parameters in Hiera. If the scan did not find a class's manifest, the parameters of that class are unknown and
+        are not included.
         """
         return frozenset(call.key for task in self.tasks for call in task.calls).union(
             f"{name}::{parameter}" for name, parameters in self.class_parameters.items() for parameter in parameters

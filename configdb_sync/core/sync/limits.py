@@ -19,9 +19,10 @@ _SAFETY_FACTOR = 1.5
 def get_stage_limit(fuel_release: str | None) -> float:
     """Return the default time limit of a stage, in seconds, for a Fuel release such as ``9.2``.
 
-    The stage's Puppet manifest, ``stage.pp``, allows 1800 seconds. While a stage is running, however, tasks from other
-    environments must wait for Puppet on the master. Before Fuel 9.2, these tasks fail after waiting a few minutes.
-    Older and unknown releases therefore use a much shorter limit.
+    From Fuel 9.2 on, the limit is 1740 seconds, just below the 1800-second timeout in the stage's Puppet manifest.
+
+    For older or unknown releases, it is 280 seconds. A running stage occupies Puppet on the master, so the tasks of
+    other environments must wait. Before Fuel 9.2, a waiting task fails after a few minutes.
     """
     return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
 
@@ -103,9 +104,11 @@ class Deadline:
 class CircuitBreaker:
     """Decides which failures stop the whole sync. Thread-safe.
 
-    A single failed request affects only one document, but several consecutive failures mean that the server is
-    unavailable. Rejected credentials stop the sync immediately. A state database error does too, because a file must
-    never be written without saving its sync record.
+    Most failures affect only one document. The sync stops in three cases:
+
+    - Several consecutive requests fail because the server is unavailable.
+    - The server rejects the credentials.
+    - The state database fails. Sync records then cannot be saved, and a file must never be written without its record.
     """
 
     def __init__(self, limit: int = 3) -> None:

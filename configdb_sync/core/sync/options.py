@@ -73,7 +73,8 @@ class RunOptions:
     def ambiguity_winner(self) -> Accept:
         """Whether to trust the node or ConfigDB for overridden keys whose sync record is lost.
 
-        This is the same as ``accept``, except that ``node restore`` trusts ConfigDB by default.
+        The user chooses with ``--accept-node`` or ``--accept-configdb``. If neither flag is given, ``node restore``
+        trusts ConfigDB, and any other sync trusts neither side.
         """
         is_restore = self.node_changes is ChangeHandling.UNDO and self.accept is Accept.NEITHER
         return Accept.CONFIGDB if is_restore else self.accept

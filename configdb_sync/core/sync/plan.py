@@ -2,8 +2,9 @@
 
 A plan contains only digests and masked changes, so it is safe to store and display.
 
-A sync can be *pinned* to a reviewed plan. It then verifies that the plan is unchanged, once before starting and again
-for each node (see ``ExpectedPlan``, RUN-07).
+An operator who has reviewed a plan can *pin* a sync to it by passing the plan's digest. The sync then stops if its
+changes would differ from the reviewed changes. It checks this before it starts, and again for each node (see
+``ExpectedPlan``, RUN-07).
 """
 
 from __future__ import annotations
@@ -58,13 +59,12 @@ class DocumentChange:
     """The planned change to one document of one node.
 
     Attributes:
-        is_first_upload: Whether values are uploaded for the first time. False for a file that contains only overrides.
+        is_first_upload: Whether the sync uploads values to a document that is still empty in ConfigDB.
         value_changes: The changes to the values in ConfigDB.
         file_changes: The changes to the data in the file.
         updates_overrides: Whether the override blocks rendered from rules will change.
-        node_changes: The changes made on the node since the last sync. They include edits of overridden keys, although
-            such edits are never uploaded (U36). They also include ``value_changes`` if those changes result from
-            editing the file.
+        node_changes: The manual edits of the file since the last sync. An edit that is uploaded also appears in
+            ``value_changes``. An edit of an overridden key is never uploaded (U36).
     """
 
     data_source: str
@@ -267,10 +267,12 @@ ChangeSignature = tuple[str | None, ...]
 
 @dataclass(frozen=True)
 class ExpectedPlan:
-    """The changes in a reviewed plan, by node ID. A sync that was given the plan's digest may make only these.
+    """The changes that a sync is allowed to make if it was given the digest of a reviewed plan.
 
-    ``approved_documents`` lists the (node ID, data source) pairs with approved unsafe changes. These changes are
-    allowed even though the plan withheld them.
+    Attributes:
+        signatures: Identifies the changes in the reviewed plan, by node ID.
+        approved_documents: The (node ID, data source) pairs whose changes the plan withheld, but the operator has
+            approved. The sync is allowed to change these documents too.
     """
 
     signatures: Mapping[str, frozenset[ChangeSignature]]

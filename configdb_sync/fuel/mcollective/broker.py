@@ -251,8 +251,8 @@ class BrokerPool:
     def acquire(self, retry_seconds: float = 0.0) -> BrokerConnection:
         """Return an idle connection or open a new one. Raises ``BusError``.
 
-        Keeps retrying for at least ``retry_seconds``, even after the configured number of attempts, which gives a
-        broker time to restart.
+        If no broker is reachable, this method retries until it has made the configured number of attempts and
+        ``retry_seconds`` have passed. Use ``retry_seconds`` to give a broker time to restart.
         """
         while True:
             with self._lock:
@@ -327,10 +327,13 @@ def _append_attempt_count(message: str, attempts: int) -> str:
 def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_identity: str) -> str:
     """Check a broker by sending test messages back to this client, without involving any node.
 
-    Both the directed and the broadcast exchange are tested. The messages are addressed to ``probe_identity``, which
-    must not belong to a real node. Each step may take up to the connect timeout.
+    This tests both of MCollective's exchanges: the one for messages to a single node, and the one for broadcasts. Each
+    step may take up to the connect timeout.
 
-    Returns the host and its TLS status for display. Raises ``BusError``.
+    ``probe_identity`` is the address of the test messages. It must differ from every node's identity, so that no node
+    receives them.
+
+    Returns a string for display, such as ``HOST (TLS verified)``. Raises ``BusError``.
     """
     connection = BrokerConnection(host, settings, clock.monotonic, probe_identity)
     try:

@@ -51,7 +51,11 @@ class RabbitMQConnector:
     multiplex: bool = False
 
     def build_reply_queue(self, name: str) -> ReplyQueue:
-        """Return a temporary queue. RabbitMQ creates it from the ``reply-to`` header and forbids subscribing to it."""
+        """Return a temporary queue for the nodes' replies.
+
+        RabbitMQ creates the queue when it sees the ``reply-to`` header, and delivers the replies automatically. The
+        client must not subscribe to the queue.
+        """
         return ReplyQueue(f"/temp-queue/mcollective_reply_{name}")
 
     def route_to_node(self, identity: str, reply_queue: ReplyQueue) -> Destination:

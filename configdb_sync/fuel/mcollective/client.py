@@ -300,11 +300,16 @@ class _Call:
 class NodeQueue:
     """Tracks the progress of each node during an RPC call.
 
-    A pending node is in one of three states: its request is queued, its request is in flight, or the node is *absent*.
-    A node is absent if it has not replied to a ping since the broker connection was lost.
+    Until a node replies or times out, it is in one of three states:
 
-    At most ``window`` requests are in flight. After a twentieth of the timeout, a request no longer counts toward this
-    limit, so that unresponsive nodes do not delay the other nodes. Times are monotonic seconds.
+    - Waiting: its request has not been sent yet.
+    - In flight: its request has been sent.
+    - Absent: the broker connection was lost, and the request is held back until the node replies to a ping.
+
+    ``window`` limits the number of requests in flight. Unresponsive nodes could use up this limit and delay the other
+    nodes, so an unanswered request stops counting toward it after a twentieth of the timeout.
+
+    All times are in seconds, from a monotonic clock.
     """
 
     def __init__(self, identities: Iterable[str], window: int, timeout: float) -> None:

@@ -73,10 +73,14 @@ class Signer:
 
 @dataclass(frozen=True)
 class Envelope:
-    """A message with a valid signature. Only ``body`` is authenticated; the other fields are merely well-formed.
+    """A message with a valid signature.
 
-    ``sent_at`` is a Unix timestamp and ``ttl`` is in seconds; each is 0 if the message lacks it. ``filters`` holds a
-    request's filters by type, such as ``agent`` and ``identity``.
+    The signature covers only ``body``, so the other fields could be forged.
+
+    Attributes:
+        sent_at: The Unix time at which the message was sent, or 0 if it is not specified.
+        ttl: The message's lifetime in seconds, or 0 if it is not specified.
+        filters: The filters that select the recipients of a request, by type, such as ``agent`` or ``identity``.
     """
 
     sender: str

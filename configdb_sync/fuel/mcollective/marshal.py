@@ -3,10 +3,12 @@
 ``nil``, booleans, Integer, Array and Hash map to None, bool, int, list and dict. A String keeps its raw bytes and the
 name of its encoding; decoding is left to the caller.
 
-Parsing is strict and safe for untrusted input. Other types, missing bytes and trailing bytes raise ``MarshalError``.
-The limits on depth, length and number of values are checked before anything is allocated. A link (a reference to an
-earlier object) counts as a full copy of that object. Serializing produces the same bytes as Ruby, except that an object
-used twice is written twice instead of being linked.
+Parsing is strict and safe for untrusted input. Unsupported types, missing bytes and trailing bytes raise
+``MarshalError``. The limits on depth, length and number of values are checked before anything is allocated.
+
+Marshal can represent a repeated object as a *link* to its first occurrence. The parser counts the object's values again
+for each link, so that links cannot be used to evade the limit on values. The serializer writes a repeated object in
+full each time. Apart from that, it produces the same bytes as Ruby.
 """
 
 from __future__ import annotations

@@ -27,7 +27,11 @@ class Reply:
 
 @dataclass(frozen=True)
 class ErrorReply:
-    """A reply with status code 1 to 5, or ``UNREADABLE_REPLY_CODE``. ``text`` is the sanitized status message."""
+    """A reply that reports a failure or cannot be parsed.
+
+    The code is MCollective's status code (1 to 5), or ``UNREADABLE_REPLY_CODE`` if the reply cannot be parsed. ``text``
+    is the sanitized status message.
+    """
 
     identity: str
     code: int

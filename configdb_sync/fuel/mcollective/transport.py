@@ -226,7 +226,10 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         self._has_unread_data = False
 
     def send(self, encoded_frame: bytes) -> None:
-        """Send a frame, reading incoming data whenever the socket is full. Raises ``BrokerLostError``."""
+        """Send a frame. Raises ``BrokerLostError``.
+
+        If the socket's send buffer is full, this method keeps receiving messages while it waits for space.
+        """
         unsent = memoryview(encoded_frame)
         last_progress_at = self._clock()
         while unsent:

@@ -209,14 +209,17 @@ class NailgunClient:
         return nodes
 
     def get_role_tags(self, env: int) -> Mapping[str, tuple[str, ...]]:
-        """Return a mapping from each role in an environment to its tags. Fuel 9.0 does not have tags."""
+        """Return a mapping from each role in an environment to its tags.
+
+        The result is empty in Fuel 9.0, which does not have tags.
+        """
         return self._get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
 
     def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
         """Verify with a second, independent request that ``node_ids`` includes all of an environment's nodes.
 
-        Call this method before deleting the data of nodes that appear to have been removed (R8). Nodes can also appear
-        to be removed because of an empty or outdated response, or a 404 from a proxy.
+        A node that is missing from Nailgun's node list has normally been removed. However, the response could also have
+        been empty or outdated, or a 404 from a proxy. Call this method before deleting a missing node's data (R8).
 
         Raises:
             NailgunResponseError: The second request returned additional nodes, or a 404.
@@ -291,8 +294,9 @@ class NailgunClient:
     def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
         """Return the changes that were saved in Fuel but have not been deployed.
 
-        The result also covers changes to the deployment data that all nodes share. If ``run_tasks`` runs on some of the
-        nodes while such a change is pending, Fuel might skip the change in later deployments.
+        Check for these changes before calling ``run_tasks`` on only some of the nodes. Once a task has run on one node,
+        Nailgun assumes that the task has applied the shared deployment data on every node. A later deployment might
+        therefore skip a change that the other nodes still need.
         """
         nodes = self.list_nodes(env)
         ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
@@ -391,9 +395,11 @@ class NailgunClient:
     def delete_transaction(self, transaction_id: int) -> None:
         """Delete a finished transaction, including its child transactions and their history.
 
-        Nailgun detects changes by comparing the current data with the data of each task's last run. After the deletion,
-        it uses the run before the deleted transaction. ``DELETE /tasks/ID`` is not used because it only hides the
-        transaction. This method does nothing if the transaction does not exist.
+        Nailgun decides whether a task must run again by comparing the current data with the data of the task's last
+        run. Deleting a transaction makes Nailgun forget that run, so that it does not mistake pending changes for
+        deployed ones. ``DELETE /tasks/ID`` would not achieve this, because it only hides the transaction.
+
+        This method does nothing if the transaction does not exist.
         """
         path = f"/api/transactions/{transaction_id}"
         self._send(self._get_session(), ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
@@ -446,7 +452,11 @@ class NailgunClient:
         return tuple(runs)
 
     def find_history_owner(self, transaction: Transaction) -> Transaction | None:
-        """Return the transaction that holds the task history: ``transaction`` itself, its child, or None."""
+        """Return the transaction that holds the task history of ``transaction``.
+
+        This is ``transaction`` itself if it runs deployment tasks, or its child if it is a parent transaction. Return
+        None if there is no history, as for a network check.
+        """
         if transaction.has_history:
             return transaction
         if transaction.name != transactions.PARENT_NAME or transaction.env is None:
@@ -516,9 +526,10 @@ class NailgunClient:
         return self._get(f"/api/clusters/{env}/plugin_links", model.parse_links) or ()
 
     def put_link(self, env: int, link: PluginLink) -> None:
-        """Create a dashboard link, or update it if it has an ID. An existing link with the same URL is not an error.
+        """Create a dashboard link, or update it if ``link.id`` is set.
 
-        Raises ``EnvironmentMismatchError`` if the environment does not exist.
+        If another link already has the same URL, that link is kept instead: ``link`` is not created, or is deleted if
+        it exists. Raises ``EnvironmentMismatchError`` if the environment does not exist.
         """
         path = f"/api/clusters/{env}/plugin_links"
         # Nailgun rejects any other field.

@@ -44,7 +44,11 @@ def is_master_web_server(url: str, master_hosts: Collection[str], nailgun_url: s
 
 
 def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CERTIFICATE) -> Trust:
-    """Return how to verify Nailgun's certificate: with ``ca_file``, the master's certificate, or the system CAs."""
+    """Return the TLS verification settings for Nailgun.
+
+    The first available source of trusted certificates is used: ``ca_file``, then the ``master_certificate`` file, then
+    the system CAs.
+    """
     if ca_file is not None:
         # Fuel lists the master's IP addresses in the certificate as DNS names, so host name verification would fail.
         return Trust(ca_file, ignore_hostname=is_server_certificate(ca_file))
@@ -72,9 +76,9 @@ def connect(
         master_certificate: The path of the master's certificate. If this file exists and ``ca_file`` is None, only this
             certificate is trusted. The host name is then not verified, because a master has several names and its
             certificate lists only one.
-        has_timed_out: An event that several clients can share. Once a request has timed out after the full default
-            timeout, all of these clients stop sending requests (F8). Shorter timeouts do not set the event, because a
-            busy master often exceeds them.
+        has_timed_out: An event that is set when a request times out. All clients that share the event then fail
+            immediately instead of waiting for Nailgun again (F8). A timeout that is shorter than the default does not
+            set the event, because the master may just be busy.
 
     Raises:
         SettingsError: A setting, such as the URL or the CA file, is invalid.

@@ -54,16 +54,20 @@ class NailgunVersion(msgspec.Struct, frozen=True):
 
     @property
     def supports_run_options(self) -> bool:
-        """Whether this release is known to support both ``noop_run`` and forcing all tasks to run on given nodes.
+        """Whether this release is known to support two features that Fuel 9.0 lacks.
 
-        Fuel 9.0 can force only tasks that are listed by name. Fuel 9.0.1, which reports its version as ``9.0``, ignores
-        ``noop_run`` and really runs the tasks.
+        - Simulating tasks with ``noop_run``. Fuel 9.0.1, which reports its version as ``9.0``, ignores this parameter
+          and really runs the tasks.
+        - Forcing all tasks to run on given nodes. In Fuel 9.0, the request must list every task by name.
         """
         return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
 
     @property
     def clears_changes(self) -> bool:
-        """Whether a deployment clears the environment's ``changes`` field. Fuel 10 and 11 never clear it."""
+        """Whether a deployment clears the environment's ``changes`` field, which lists undeployed changes.
+
+        Fuel 10 and 11 never clear the field, so it is unreliable in those releases.
+        """
         return self.release.startswith("9.")
 
 
@@ -302,7 +306,10 @@ def parse_network_settings(body: Json) -> str:
 
 
 def digest_attribute_values(body: Json) -> str:
-    """Return a digest of an environment's attribute values. Installing a plugin does not change the digest."""
+    """Return a digest of an environment's attribute values, for detecting changes to its settings.
+
+    Disabled sections are ignored, so a newly installed plugin does not change the digest until it is enabled.
+    """
     values = {}
     for name, section in convert_body(body, _AttributesBody, "the attribute list").editable.items():
         attributes = convert_body(section, dict[str, Json], "a section of the attributes")
@@ -323,9 +330,10 @@ def parse_common_data(body: Json) -> dict[str, str]:
 
 
 def digest_unlisted_keys(common: Mapping[str, Json]) -> dict[str, str]:
-    """Return a digest for each of the ``_UNLISTED_KEYS`` in the deployment data that all nodes share.
+    """Return digests of the ``network_metadata`` and ``nodes`` keys in the deployment data that all nodes share.
 
-    Fuel does not report changes to these keys, so the changes are detected by comparing digests.
+    Nailgun does not list edits to these two keys among an environment's undeployed changes, so the client detects the
+    edits by comparing digests.
     """
     return {key: hash_value(common[key]) for key in _UNLISTED_KEYS if key in common}
 
@@ -457,7 +465,8 @@ def parse_notification_id(body: Json) -> int:
 def parse_deployment_data(body: Json) -> DeploymentData:
     """Parse deployment data, omitting the entry for the master.
 
-    Each node must have a single entry, rather than one entry per role.
+    Raises ``ValueError`` if a node appears twice, as it would in data that has a separate entry for each of the node's
+    roles.
     """
     common_values: dict[str, Json] = {}
     values_by_node: dict[str, Mapping[str, Json]] = {}

@@ -126,9 +126,11 @@ class NailgunNodeList:
     def check_roles(self, uid: str, claimed_roles: Sequence[str], denied_roles: Collection[str] = ()) -> RoleCheck:
         """Compare the roles in a node's files (``claimed_roles``) with the roles assigned in Nailgun (U4).
 
-        Nailgun's node list does not identify primary nodes, so a role such as ``primary-controller`` is accepted on any
-        controller, unless the role is in ``denied_roles``. A role that is assigned but not yet deployed is accepted as
-        soon as it appears in the files.
+        A claimed role is accepted if Nailgun has assigned it to the node, even if it is not deployed yet.
+
+        Nailgun's node list does not identify primary nodes, so any controller can claim to be the
+        ``primary-controller``. If you know from the deployment data that a claim is false, pass the role in
+        ``denied_roles`` to reject it.
         """
         node = self.by_id[uid]
         tags = self._list_tags(node.roles)

@@ -143,10 +143,11 @@ def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Tran
     """Return the child transaction that runs the tasks of ``parent``, or None.
 
     ``transactions`` must contain all of the environment's transactions, oldest first. The child is the first deployment
-    after the parent, because Nailgun creates both while it holds the environment's lock.
+    after the parent. No other deployment can come between them, because Nailgun creates both while it holds the
+    environment's lock.
 
-    The parent ID cannot be used for this lookup. Only ``/api/tasks`` reports it, and that endpoint hides a transaction
-    as soon as the next one starts.
+    Matching on the child's parent ID would be unreliable. Only ``/api/tasks`` reports that ID, and this endpoint hides
+    a transaction as soon as the next one starts.
     """
     later_transactions = (other for other in transactions if other.id > parent.id)
     candidates = itertools.takewhile(lambda other: other.name != PARENT_NAME, later_transactions)

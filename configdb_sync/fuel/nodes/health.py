@@ -118,8 +118,9 @@ class HealthSample:
         unmanaged: The programs that Pacemaker started on this node but does not currently manage, for example because
             of maintenance mode.
         reasons: Maps items to the reason for their failure, such as ``HTTP 503``, if the check reports one.
-        listed_kinds: The kinds of Neutron items (``router`` or ``dhcp``) for which the checks obtained this node's
-            complete list.
+        listed_kinds: Contains ``router`` if the checks could list all routers that are assigned to this node, and
+            ``dhcp`` if they could list all of its DHCP servers. Only then does a missing item prove that it is no
+            longer assigned to the node.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)

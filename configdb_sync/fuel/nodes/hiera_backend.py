@@ -39,7 +39,11 @@ _LOCAL_TIMEOUT_SECONDS = 60
 
 @dataclass(frozen=True)
 class RemovalRequest:
-    """Options for removing the Hiera backend. ``explicit_nodes`` means that the user selected the nodes by name."""
+    """Options for removing the Hiera backend.
+
+    ``explicit_nodes`` is true if the user selected specific nodes. The backend is then removed even from a node whose
+    environment cannot be determined.
+    """
 
     environment: int
     explicit_nodes: bool

@@ -28,8 +28,8 @@ NodeData = Mapping[str, Json]
 class NailgunNodes:
     """A ``Nodes`` implementation backed by Nailgun's deployment data.
 
-    It includes every node in ``node_list`` that is not being deleted, even if the node is offline. Values that are
-    equal on several nodes are stored only once.
+    It includes the nodes in ``node_list``, whether online or offline, but omits nodes that are being deleted. To save
+    memory, nodes with equal values share one copy of them.
     """
 
     def __init__(self, client: NailgunClient, node_list: NailgunNodeList) -> None:

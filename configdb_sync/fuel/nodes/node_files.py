@@ -176,9 +176,10 @@ def _escape_char(char: str) -> str:
 
 
 def format_copy_path(file: NodeFile) -> str:
-    """Return the backup path for a broken file.
+    """Return the path at which a broken Hiera file is backed up before a restore replaces it.
 
-    The name ends with a hash of the content instead of ``.yaml``, so neither Hiera nor a sync reads the backup.
+    For example, ``globals.yaml`` is copied to ``globals.yaml.broken-HASH``. This name does not end in ``.yaml``, so
+    neither Hiera nor a sync reads the backup.
     """
     return f"{file.path}.broken-{file.sha256[:12]}"
 
@@ -195,7 +196,10 @@ def check_path(path: str) -> None:
 
 
 def check_removable(file: NodeFile) -> None:
-    """Raise ``NodeFileError`` if ``file`` is reached through a symlink."""
+    """Raise ``NodeFileError`` if ``file`` is reached through a symlink.
+
+    configdb-sync removes only files that it created, and it did not create the symlink.
+    """
     if file.target != f"{HIERA_DIR}/{file.path}":
         raise NodeFileError(
             f"the path resolves to {file.target} through a symlink, which configdb-sync did not create; only files"
@@ -204,10 +208,10 @@ def check_removable(file: NodeFile) -> None:
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
-    """Return an error for each path that resolves to the same file as another path.
+    """Find paths that lead to the same file, and return an error for all but one of them.
 
-    A file can belong to only one data source, so only one of its paths is accepted. The path without symlinks is
-    preferred. Otherwise, the first path in sort order is accepted.
+    A file can belong to only one data source, so only one of its paths is accepted: the path without symlinks. If every
+    path involves a symlink, the first in sort order is accepted.
     """
     path_by_target: dict[str, str] = {}
     for path, file in sorted(files.items()):
@@ -296,9 +300,9 @@ def build_dangling_link_error(target: str) -> NodeFileError:
 def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeError:
     """Return the error for a node that has no ``/etc/hiera`` directory.
 
-    ``hiera_yaml`` is the content of the node's ``hiera.yaml``, if any. During a deployment, Fuel creates ``/etc/hiera``
-    and sets it as the data directory in ``hiera.yaml`` before any plugin task runs. If ``hiera.yaml`` does not refer to
-    ``/etc/hiera``, the node has not been deployed yet, so the error is a ``NotDeployedError``.
+    This is normal for a node that Fuel has not deployed yet. ``hiera_yaml``, the content of the node's ``hiera.yaml``,
+    identifies that case: a deployment adds ``/etc/hiera`` to this file before any plugin task runs. If the file does
+    not mention the directory, the error is therefore a ``NotDeployedError``.
     """
     is_configured = re.search(rf"datadir\W+{HIERA_DIR}\b".encode(), hiera_yaml or b"")
     error_type = NodeError if is_configured else NotDeployedError

@@ -40,8 +40,8 @@ class OptionDescription(msgspec.Struct, frozen=True):
             declare the option.
         default: The default value, as one string per configuration line. Empty if there is no default.
         is_repeatable: Whether the service uses every line that sets the option, rather than only the last line.
-        is_unknown: Whether the option is undeclared. This is false if the operator chose the section's name, as with a
-            storage backend's section.
+        is_unknown: Whether to report that the service does not declare the option. Always false in a custom section,
+            such as a storage backend's, because the service cannot list the options of a section that it does not know.
         suggestion: For an unknown option, the name that was probably intended.
         is_rejected: Whether the proposed value is invalid for the option's type.
         has_unknown_reference: Whether the value contains a ``$name`` reference to an option that does not exist.

@@ -82,7 +82,10 @@ class OptionFacts:
 
     @property
     def texts(self) -> tuple[str, ...]:
-        """The values that the option's configuration file sets under the name ``title``, excluding any aliases."""
+        """The option's values in its configuration file, one per line.
+
+        Only lines that use the name ``self.title`` are included. See ``lines`` for the option's other names.
+        """
         return self.lines.get(self.title, ())
 
     @property
@@ -98,8 +101,9 @@ class OptionFacts:
     def list_lines(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
         """Return the lines that set the option in a daemon's configuration files, highest precedence first.
 
-        If ``reader`` is None, only the file that the option belongs to (``self.file``) is searched. ``planned``
-        contains values that are about to be written.
+        Args:
+            reader: The daemon, or None to search only the file that the option belongs to (``self.file``).
+            planned: Values that are about to be written. They are treated as if they were already in the files.
         """
         return [lines for lines in self._iter_places(reader, planned) if lines.texts]
 
@@ -122,17 +126,23 @@ class OptionFacts:
 
     @property
     def common_reader(self) -> Daemon | None:
-        """A representative daemon, if all running daemons read the same value for the option.
+        """The daemon whose configuration files determine ``value``.
 
-        This is None if the values differ or no daemon is running. In that case, ``value`` considers only the file that
-        the option belongs to.
+        If all running daemons read the same value for the option, this is the first daemon. If they disagree or none is
+        running, it is None, and ``value`` considers only the option's own file, such as ``nova.conf``.
         """
         values = [self.find_value(reader) for reader in self.readers]
         return self.readers[0] if values and values.count(values[0]) == len(values) else None
 
     @property
     def origin(self) -> OptionOrigin:
-        """The source of ``value``: ``file``, ``default``, ``absent`` or ``unknown``."""
+        """The source of ``value``.
+
+        - ``file``: A configuration file sets the option.
+        - ``default``: No file sets the option, so the service's default applies.
+        - ``absent``: No file sets the option, and no definition of it was found.
+        - ``unknown``: The node or the service could not be queried.
+        """
         if self.list_lines(self.common_reader):
             return "file"
         if self.problem and not self.lacks_file:
@@ -220,9 +230,10 @@ class OptionInspector:
     ) -> dict[str, dict[OptionT, OptionFacts] | NodeError]:
         """Return the current option values by node ID, omitting options whose configuration file does not exist.
 
-        This normally takes one request per node. An option's definition is loaded only if another of the daemon's files
-        also sets the option. In that case, the option's type determines whether the second value replaces or extends
-        the first. Raises ``BusError``.
+        This normally takes one request per node. If a daemon reads an option from two files, a further request loads
+        the option's definition, which shows whether the later value replaces the earlier one or is added to it.
+
+        Raises ``BusError``.
         """
 
         def needs_description(query: OptionQuery, facts: OptionFacts) -> bool:

@@ -1,7 +1,7 @@
 """Parse the state of a Pacemaker cluster, as reported by one of its nodes (U37).
 
-The parser requires only the fields that Pacemaker 1.1.12 prints. The status output of that version does not include
-fail counts or bans. This module performs no I/O.
+The parser must work with Pacemaker 1.1.12, so it does not rely on fields that later versions added to the status
+output, such as fail counts and bans. This module performs no I/O.
 """
 
 from __future__ import annotations

@@ -19,7 +19,8 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot, S
 def is_awaiting_deployment(outcome: NodeSnapshot | NodeError, status: str | None) -> bool:
     """Return whether a node has no settings because no deployment has included it yet.
 
-    ``outcome`` is the result of reading the node. ``status`` is its status in Nailgun, or None without Nailgun.
+    ``outcome`` is the result of reading the node. ``status`` is the node's status in Nailgun, or None if this sync does
+    not use Nailgun's node list.
     """
     if status in {DEPLOYING, READY}:
         return False

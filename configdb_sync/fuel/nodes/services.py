@@ -161,13 +161,15 @@ class NodeServices:
     def back_up_files(
         self, titles: Mapping[str, Mapping[str, Collection[str]]], originals: Mapping[str, Collection[OptionName]]
     ) -> dict[str, NodeError | None]:
-        """Back up configuration files on the nodes for ``restore_files``, and delete the previous backups (U40).
+        """Back up configuration files on the nodes, and delete the previous backups (U40).
+
+        There are two kinds of backup. A file backup lets ``restore_files`` roll back the next edit. An option backup
+        preserves an option's original value, so that ``write_options`` can revert the option later.
 
         Args:
-            titles: The files to back up, by node ID and resource type. Each file maps to the names of the options that
-                have not been edited yet. The new backup preserves their original values, so that ``write_options`` can
-                revert them later.
-            originals: The options whose existing backups must not be deleted, by node ID.
+            titles: The files to back up, as ``{node ID: {resource type: option names}}``. Each listed option receives
+                an option backup, so list only options that have not been edited yet.
+            originals: The options whose existing option backups must be kept, by node ID.
         """
         arguments = {}
         for node_id, names in titles.items():
@@ -187,7 +189,8 @@ class NodeServices:
     def restore_files(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
         """Restore configuration files from the backups that ``back_up_files`` created (U40).
 
-        If a file has received unrelated changes since the backup, only the given options are restored.
+        Normally, the whole file is restored. If someone has since changed other parts of it, those edits are preserved,
+        and only the given options are restored.
         """
         requests = {node_id: build_request(group_titles(names)) for node_id, names in options.items()}
         arguments = {node_id: build_call_arguments("restore", [request]) for node_id, request in requests.items()}
@@ -199,11 +202,16 @@ class NodeServices:
         return self._run("options-lists", arguments, lambda _, lines: lines == ["all"], self.timeout)
 
     def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
-        """Restart or start the given programs on each node, and return the programs that were not skipped.
+        """Restart or start the given programs on each node, and return the programs that were restarted or started.
 
         For a Pacemaker resource, only the instance on that node is restarted. Apache is reloaded once for all of its
-        applications. A program is skipped if it has no known supervisor, if it is unmanaged or disabled in Pacemaker,
-        or if restarting it would stop a resource that was not requested.
+        applications.
+
+        A program is skipped, and omitted from the result, in these cases:
+
+        - It is not run by the init system, Apache or Pacemaker.
+        - It is unmanaged or disabled in Pacemaker.
+        - Restarting it would also stop a Pacemaker resource that is not in ``programs``.
         """
 
         def plan(node_id: str, lines: list[str]) -> list[str]:
@@ -220,7 +228,10 @@ class NodeServices:
         return {**errors, **self._run("restart", arguments, parse_restarted, self.long_timeout)}
 
     def require_quorum(self, node_ids: Collection[str]) -> dict[str, NodeError | None]:
-        """Change Pacemaker's ``no-quorum-policy`` from ``ignore`` to ``stop`` in the clusters of these nodes."""
+        """Change Pacemaker's ``no-quorum-policy`` from ``ignore`` to ``stop`` in the clusters of these nodes.
+
+        Fuel's ``cluster`` task sets the policy to ``ignore``, which lets resources keep running without quorum.
+        """
         return self._run("quorum", dict.fromkeys(node_ids, ()), lambda *_: None, self.timeout)
 
     def remove_resources(self, resources: Mapping[str, Collection[tuple[str, str]]]) -> dict[str, NodeError | None]:

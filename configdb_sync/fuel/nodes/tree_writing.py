@@ -110,9 +110,13 @@ def remove(dir_fd: int, open_file: OpenFile) -> None:
 def remove_stale_temp_files(dir_fd: int, now: float, target_stat: os.stat_result | None) -> None:
     """Remove temporary files left behind by processes that were killed. ``now`` is the Unix time.
 
-    A temporary file is removed once it is older than ``STALE_TEMP_FILE_SECONDS``. It is removed immediately if it is a
-    hard link to the file that ``target_stat`` describes. Such a link remains if ``create`` is killed before its last
-    step. Failures are ignored, because leftover files are harmless.
+    Two kinds of temporary file are removed:
+
+    - Files that are older than ``STALE_TEMP_FILE_SECONDS``. A newer file could still be in use.
+    - Hard links to the file that ``target_stat`` describes, regardless of age. An interrupted ``create`` can leave a
+      link behind, and a file with several hard links cannot be replaced.
+
+    A file that cannot be removed is skipped.
     """
     for name in os.listdir(dir_fd):
         if not _TEMP_NAME_PATTERN.fullmatch(name):

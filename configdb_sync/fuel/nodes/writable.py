@@ -1,4 +1,7 @@
-"""Decides which files on a node may be written, according to the ``writable`` setting. Callers resolve symlinks."""
+"""Decides which files on a node may be written, according to the ``writable`` setting.
+
+This module only compares path strings, so callers must resolve symlinks first.
+"""
 
 from __future__ import annotations
 
@@ -31,14 +34,17 @@ class WritablePaths:
     setting: tuple[str, ...] = ()
 
     def allows(self, target: str) -> bool:
-        """Return whether the resolved path ``target`` may be written, regardless of where ``ASTUTE_LINK`` points."""
+        """Return whether the resolved path ``target`` is at or below one of the writable ``paths``.
+
+        Entries with a ``<role>`` placeholder are checked separately, by ``allows_via_astute_link``.
+        """
         return any(target == path or target.startswith(f"{path}/") for path in self.paths)
 
     def allows_via_astute_link(self, target: str) -> bool:
-        """Return whether ``target`` matches one of ``role_patterns``.
+        """Return whether ``target`` matches a ``writable`` entry that contains the ``<role>`` placeholder.
 
-        Such a file may be written only if the ``/etc/astute.yaml`` symlink points to it. The caller must check the
-        symlink.
+        A match alone does not permit a write. The caller must also verify that the ``/etc/astute.yaml`` symlink points
+        to ``target``.
         """
         return any(
             len(target) > len(prefix) + len(suffix)
@@ -55,7 +61,7 @@ class WritablePaths:
             raise self.build_error(target)
 
     def build_error(self, target: str) -> NodeFileError:
-        """Return the error for a file that may not be written."""
+        """Return the error for a file outside the locations that the ``writable`` setting allows."""
         return NodeFileError(
             f"the path resolves to {escape_name(target)}, which is not an allowed location",
             hint=f"the 'writable' setting allows {', '.join(self.setting)}",

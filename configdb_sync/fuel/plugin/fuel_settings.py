@@ -56,7 +56,10 @@ class PluginSection:
 
 @dataclass(frozen=True)
 class Master:
-    """Reads the configuration files of a Fuel master below ``root``. These files do not exist on other machines."""
+    """Reads the configuration files of a Fuel master.
+
+    ``root`` is the root of the file system. On a machine that is not a Fuel master, the files do not exist.
+    """
 
     root: Path = Path("/")
 
@@ -161,7 +164,7 @@ class Master:
     def list_plugin_scripts(self) -> dict[str, Path]:
         """Return the ``deployment_scripts`` directory of each plugin that is installed on the master.
 
-        The result is keyed by the corresponding directory on the nodes, below ``/etc/fuel/plugins``.
+        The result maps a plugin's path on the nodes, ``/etc/fuel/plugins/<plugin>``, to its scripts on the master.
         """
         paths = (self.root / _PLUGINS_DIRECTORY).glob("*/deployment_scripts")
         return {f"/etc/fuel/plugins/{path.parent.name}": path for path in paths}
@@ -169,7 +172,8 @@ class Master:
     def find_plugin_directory(self, package_dir: Path) -> Path | None:
         """Return the installed plugin's directory, or None if the plugin is not installed.
 
-        The directory that contains ``package_dir`` is preferred. Otherwise, the newest installed version is used.
+        Several versions of the plugin may be installed. If the Python package at ``package_dir`` is part of an
+        installed version, that version is used. Otherwise, the newest version is used.
         """
         plugins_dir = self.root / _PLUGINS_DIRECTORY
         if package_dir.parent.parent == plugins_dir:
@@ -399,11 +403,15 @@ def load_plugin_layers(
 ) -> tuple[SettingsLayer, ...]:
     """Return the plugin's settings layers for an environment, highest priority first.
 
-    During a deployment (``staged``), the environment's settings file takes precedence, because the deployment uses that
-    file. At other times, the newer settings in Nailgun take precedence if Nailgun is reachable. The plugin's defaults
-    have the lowest priority.
+    ``staged`` is true if the caller is one of the plugin's stages in a deployment. It determines the order:
 
-    Outside a deployment, the result is empty if the plugin is disabled. Raises ``SettingsError``.
+    - In a stage, the environment's settings file comes first, because the deployment uses that file.
+    - Otherwise, the settings from Nailgun come first, because they may be newer than the file. They are omitted if
+      Nailgun is unreachable.
+
+    The plugin's defaults always come last.
+
+    Outside a stage, the result is empty if the plugin is disabled. Raises ``SettingsError``.
     """
     section, master_ip = master.read_environment(env)
     if section is None and not staged:
@@ -479,9 +487,10 @@ def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str
 def drop_nailgun_without_credentials(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
     """Unset the Nailgun URL if no credentials are configured.
 
-    This applies only to a URL from the plugin's settings (``layers``). A URL from any other source is kept.
+    Nailgun on a master rejects requests without credentials. Unsetting the URL lets commands skip Nailgun and still use
+    the embedded ConfigDB.
 
-    Nailgun on a master always requires credentials, but the embedded ConfigDB can still be used without them.
+    The URL is unset only if it comes from the plugin's settings (``layers``).
     """
     is_from_plugin = settings.origins.get("nailgun") in {layer.origin for layer in layers}
     if not is_from_plugin or settings.has_credentials:

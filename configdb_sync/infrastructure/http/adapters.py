@@ -136,7 +136,10 @@ class TlsRedirectAdapter(DeadlineAdapter):
     """An adapter that switches to HTTPS if the server redirects plain HTTP requests to HTTPS.
 
     The adapter first sends each server a probe request without a body or secrets. If the probe is redirected to HTTPS
-    on the same host, all requests use HTTPS. A redirect to any other HTTPS URL raises ``UnsafeRedirectError``.
+    with the same host, path and query, all requests to that server use HTTPS.
+
+    A redirect to a different HTTPS host, path or query raises ``UnsafeRedirectError``. If its status is 308, it is left
+    to the caller instead, because tuning-box uses 308 redirects to resolve names.
     """
 
     def __init__(self, *args: Any, **options: Any) -> None:

@@ -30,7 +30,7 @@ class HttpTransport:
     Args:
         workers: The number of connections to keep open.
         ca_file: Replaces the system's CA certificates.
-        insecure: Disables certificate verification. Only an explicit setting may do this (U12).
+        insecure: Disables certificate verification. Pass True only if the user explicitly requested it (U12).
         ignore_hostname: Skips the host name check, because ``ca_file`` is the server's own certificate.
         ca_option: The option that sets the CA file, for use in hints.
         upgrade_to_tls: Switches to HTTPS before sending a token if a non-loopback HTTP URL redirects there (U12).

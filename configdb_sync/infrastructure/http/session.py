@@ -41,8 +41,8 @@ class ApiCall:
 
     Attributes:
         idempotent: The request can safely be sent twice.
-        creates: The request creates an object. It is retried only if the server reported a failure and ``is_applied``
-            confirms that the object does not exist.
+        creates: The request creates an object. To avoid creating a duplicate, it is retried only if the previous
+            attempt is known to have failed.
         retry_on_conflict: Whether to retry after HTTP 409. Set this if a 409 means that another client wrote
             concurrently, rather than that the object already exists.
         accept: Statuses other than 2xx that the caller handles.
@@ -153,8 +153,8 @@ class ApiSession:
     """Sends API calls over one transport. Thread-safe.
 
     Args:
-        load_keystone_session: Returns a source of Keystone tokens. It is called only if ``token`` is None and the
-            server requests Keystone authentication, so other servers never receive a Keystone token.
+        load_keystone_session: Returns a source of Keystone tokens. If ``token`` is None, this function is called when
+            the server asks for Keystone authentication. A server that does not ask never receives a Keystone token.
         write_headers: Added to all requests except GET and HEAD.
         resolve_redirect: A function that receives the request path and the ``Location`` header of an HTTP 308 response.
             It returns the path to follow, or None.
@@ -193,8 +193,10 @@ class ApiSession:
     def call(self, call: ApiCall) -> HttpResponse:
         """Send a call, retrying if it is safe, and return a response whose status is 2xx or in ``call.accept``.
 
-        If an attempt fails but ``call.is_applied`` returns true, the result is an empty 204. Raises ``AccessError``,
-        ``NotFoundError``, ``ConflictError``, ``PreconditionError``, ``RequestRejectedError``,
+        A write can take effect even though its response is lost. If ``call.is_applied`` confirms that the write took
+        effect, this method returns an empty 204 response.
+
+        Raises ``AccessError``, ``NotFoundError``, ``ConflictError``, ``PreconditionError``, ``RequestRejectedError``,
         ``UnexpectedResponseError``, or ``UnavailableError`` and its subclasses.
         """
         attempt, started_at = 0, self._timing.monotonic()

@@ -34,7 +34,7 @@ class FixedToken:
         return self._token
 
     def renew(self, rejected_token: str) -> str | None:
-        """Return the fixed token, or None if it equals ``rejected_token``."""
+        """Return None if the server rejected this token, because it cannot be replaced. Otherwise, return it."""
         return self._token if rejected_token != self._token else None
 
 

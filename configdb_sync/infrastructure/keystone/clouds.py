@@ -95,8 +95,8 @@ class Cloud:
 def get_master_defaults(environ: Mapping[str, str], master_hosts: Collection[str]) -> dict[str, str]:
     """Return the additional ``OS_*`` variables that are needed to authenticate on a Fuel master (U5, F6).
 
-    The result is empty if the credentials already specify a domain, or if the auth URL does not point to one of
-    ``master_hosts``.
+    The only such variable is ``OS_DEFAULT_DOMAIN_NAME=fuel``. It is omitted if the credentials already specify a
+    domain, or if the auth URL points to a host that is not in ``master_hosts``.
     """
     try:
         cloud = read(environ)

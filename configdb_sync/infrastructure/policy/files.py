@@ -73,8 +73,8 @@ def read_policy_file(
     """Read and validate a YAML policy file.
 
     Args:
-        strict: Whether a rule that has no effect is an error. By default, such a rule is only logged, because it is
-            harmless.
+        strict: Whether to reject a policy rule that has no effect, for example because no request uses it. By default,
+            this only logs a warning.
 
     Returns:
         The check strings by rule name, and the file metadata from ``get_file_stamp``.

@@ -121,7 +121,7 @@ def build_default_rules(admin_role: str = "admin", read_role: str | None = None)
     """Return the default policy rules (T16).
 
     A role grants access only if it is assigned on the service's own Keystone project, or on a project listed in
-    ``--operator-projects``.
+    ``--operator-projects``. Otherwise, the admin of any tenant's project would be treated as an operator.
 
     Raises ``SettingsError`` if a role's name cannot be written in a rule.
     """

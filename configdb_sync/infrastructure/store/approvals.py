@@ -125,10 +125,10 @@ class Approvals:
     def record_planned(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
         """Record the unsafe changes that the watcher has found, so that the operator can approve them by their digest.
 
-        The changes are stored individually, so the approval is valid even if a later sync makes only some of them. They
-        replace the changes from the previous watch cycle, unless those changes were approved.
+        The changes are stored individually, so the approval is valid even if a later sync makes only some of them.
+        Unapproved changes from the previous watch cycle are deleted.
 
-        Approvals expire after a number of syncs. This call does not count as a sync.
+        This call does not bring any approval closer to expiry, because only syncs count toward that limit.
         """
         is_from_previous_cycle = sa.and_(
             WITHHELD.c.environment == environment_id, WITHHELD.c.run.is_(None), WITHHELD.c.approved_at.is_(None)

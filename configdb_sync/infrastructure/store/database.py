@@ -193,10 +193,14 @@ class Database:
     def write(
         self, callback: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
     ) -> Result:
-        """Call ``callback`` in a transaction, commit and return its result. ``callback`` may be called more than once.
+        """Call ``callback`` in a transaction, commit and return its result.
 
-        If the error from ``error_factory`` is raised, the write failed or its outcome is unknown. ``callback`` must not
-        catch a statement's error, because PostgreSQL would then roll back silently at COMMIT.
+        After a conflict with another writer, the transaction is retried, so ``callback`` may be called more than once.
+
+        If the database is unavailable, the error from ``error_factory`` is raised. The write may still have been
+        committed in that case.
+
+        ``callback`` must not catch a statement's error, because PostgreSQL would then roll back silently at COMMIT.
 
         Args:
             retry_on_conflict: Treat a constraint violation as a race with another writer and retry, instead of raising

@@ -76,7 +76,8 @@ class ColumnCipher:
     def derive_address(self, digest: str) -> str:
         """Return the ID (address) under which a blob is stored, given the SHA-256 digest of its content.
 
-        The address is an HMAC of the digest if encryption is enabled, and otherwise the digest itself.
+        Without encryption, the address is the digest itself. With encryption, it is an HMAC of the digest, because a
+        plain digest could be used to confirm a guess of the content.
         """
         if not self.enabled:
             return digest
@@ -132,8 +133,9 @@ class EncryptedBytes(TypeDecorator[bytes]):
 class EncryptedText(TypeDecorator[str]):
     """A text column that is encrypted if the database's encryption state requires it.
 
-    If a plaintext value starts with the ciphertext prefix, it is stored with a leading space. The space is harmless for
-    the digests, JSON and messages that these columns contain.
+    Encrypted values are recognized by a prefix. If a plaintext value happens to start with this prefix, a space is
+    prepended so that the value is not mistaken for ciphertext. The space is not removed on reading, which is harmless
+    for the digests, JSON and messages in these columns.
     """
 
     impl = sa.Text
@@ -210,7 +212,8 @@ class EncryptedTable:
     def secret_columns(self) -> Sequence[sa.Column[Any]]:
         """The columns that can reveal secrets if the database is not encrypted.
 
-        These are ``encrypted_columns`` and any columns that contain hashes of row contents.
+        These are ``encrypted_columns`` and any columns that contain hashes of row contents. A hash can be used to
+        confirm a guessed secret.
         """
         addresses = () if self.update_references is None else (*self.table.primary_key, *self.references)
         return [*self.encrypted_columns, *addresses]

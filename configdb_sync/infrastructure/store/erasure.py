@@ -74,10 +74,13 @@ def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tu
 def delete_stored_diffs(database: Database, environment_id: int, data_sources: Collection[str]) -> None:
     """Delete an environment's stored sync reports and diffs.
 
-    All sync reports are deleted. A finding's diff is deleted only if the finding concerns one of ``data_sources``.
+    A purge must delete reports and diffs, because they may show values that were not yet known to be secret when they
+    were written. This function deletes:
 
-    Reports and diffs may contain secrets, because a value was only masked if it was known to be secret at the time. The
-    sync runs and the findings themselves are kept.
+    - The reports of all syncs in the environment.
+    - The diffs of the findings about ``data_sources``.
+
+    The sync runs and the findings themselves are kept.
     """
     run_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == environment_id)
     finding_ids = sa.select(FINDINGS.c.id).where(

@@ -69,8 +69,8 @@ class Lease:
         name: The name of the locked resource.
         holder: The ID of this holder. For an environment's lease, this is a run ID.
         has_exited: A function that returns whether another holder on this host has exited.
-        trust_expiry: Whether to take over a lease immediately if its stored expiry time has passed. This is intended
-            for callers that do not wait.
+        trust_expiry: Whether to take over a lease immediately if its stored expiry time has passed. Normally, a caller
+            waits to see whether the holder renews the lease. Set this if the caller cannot wait.
     """
 
     database: Database
@@ -112,8 +112,8 @@ class Lease:
     def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
         """Try to acquire the lease without waiting. Return None on success, and otherwise the current holder.
 
-        ``stale_holder`` is the result of an earlier attempt, if that holder appears to have stopped renewing the lease.
-        The lease is taken over if its database row has not changed since that attempt.
+        To take over an abandoned lease, pass the holder that an earlier call returned as ``stale_holder``. The takeover
+        succeeds if that holder has not renewed the lease in the meantime.
         """
         started_at = self.clock.monotonic()
 
@@ -286,7 +286,8 @@ def acquire_file_lock(
         prefix: The prefix of the lock file's name.
 
     Yields:
-        The IDs of the most recent previous holders. They have released the lock, so they are no longer running.
+        The run IDs of the last few holders of this lock. These runs have ended, so the caller can immediately take over
+            any database lease that they left behind.
 
     Raises:
         BusyError: The lock was not acquired in time.

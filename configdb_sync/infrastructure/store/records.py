@@ -98,9 +98,10 @@ class Record:
 
 
 class NewerRecord(NamedTuple):
-    """A file's most recent sync record, when that record belongs to a different ``RecordStore``.
+    """A sync record from another ``RecordStore`` that is newer than the current store's record of the same file.
 
-    This happens if the node was last synced in another environment, or its files were read from another location.
+    There is one store for each environment and each location that node files are read from. Another store therefore has
+    the newest record if the node was last synced in another environment or from another location.
     """
 
     record: Record
@@ -286,9 +287,9 @@ class RecordStore:
     def load_newer(self, node_id: str) -> dict[str, NewerRecord]:
         """Return the node's sync records from other stores, if they are newer than the records in this store.
 
-        There is one store for each environment and source of node files. The other records matter because a node's
-        files still contain earlier overrides after its environment or source has changed. The result is keyed by data
-        source.
+        There is one store for each environment and each location that node files are read from. If a node moves to
+        another environment, for example, its files still contain the old overrides, and only the old store has a record
+        of them. The result is keyed by data source.
         """
         rows = self._database.read(lambda connection: connection.execute(_SELECT_ALL_RECORDS, {"node": node_id}).all())
         newest_rows = {row.data_source: row for row in rows}
@@ -369,7 +370,8 @@ class RecordStore:
 def mark_records_restored(database: Database) -> None:
     """Mark all sync records as restored from a backup, which means that they may be older than the nodes' files.
 
-    Also delete all fingerprints and leases, which are out of date. Do not call this function while a sync is running.
+    Also delete the restored leases (database locks), and the fingerprints that would let the next sync skip a node as
+    unchanged. Both are out of date. Do not call this function while a sync is running.
     """
 
     def mark_all_rows(connection: Connection) -> None:

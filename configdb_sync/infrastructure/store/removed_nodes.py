@@ -1,10 +1,12 @@
 """The authoritative list of the nodes that have been removed from an environment (U29, U35).
 
 A node is marked as *removed* when it disappears from Nailgun's node list for the environment, or when the operator runs
-``node forget``. A node that is offline, unreadable or not found by a sync is not considered removed.
+``node forget``. Being offline, unreadable or missing from a sync is not enough.
 
-A removed node is excluded from counts, plans and output, but its data is not deleted. The node is no longer considered
-removed once Nailgun lists it again or, if Nailgun is not used, once a sync finds it.
+A removed node is excluded from counts, plans and output. Marking it does not delete its data.
+
+The mark is cleared when Nailgun lists the node again. In an installation that does not use Nailgun, it is cleared when
+a sync finds the node.
 """
 
 from __future__ import annotations

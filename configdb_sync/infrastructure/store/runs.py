@@ -130,7 +130,10 @@ class RunJournal:
         self._database.write(insert_run)
 
     def sort_by_last_sync(self, node_ids: Sequence[str]) -> list[str]:
-        """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order."""
+        """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order.
+
+        After an interrupted sync, the next sync therefore starts with the nodes that were not reached.
+        """
         run_info = self._run_info
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
@@ -149,8 +152,8 @@ class RunJournal:
     def record_selection(self, node_ids: Collection[str]) -> None:
         """Record which nodes this sync will process, and set their outcome to ``WAITING``.
 
-        A running or crashed sync affects the reported status of only these nodes. Any ``WAITING`` entries that a
-        crashed sync left for the same nodes are deleted, so each node waits for at most one sync.
+        The status uses this list to show which nodes are being synced, or which nodes were not reached after a crash.
+        If a node is still ``WAITING`` for an earlier sync that crashed, the old entry is deleted.
         """
         waiting_nodes = (RunNode(node_id, WAITING, uploads=0, writes=0, problems=0) for node_id in node_ids)
         rows = [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]
@@ -321,7 +324,8 @@ class LocalProcesses:
     def may_be_running(self, host: str, pid: int) -> bool:
         """Return whether a process may still be running.
 
-        A process on another host cannot be checked, so the result is then True, and the caller must check the lease.
+        Always returns True for a process on another host, which cannot be inspected. The caller must then check whether
+        the process still holds its database lock (lease).
         """
         return host != self.host or self.exists(pid)
 
@@ -400,8 +404,7 @@ class RunStore:
     def list_synced_environments(self) -> set[int]:
         """Return the IDs of the environments in which at least one node has been synced.
 
-        A sync with a mistyped environment ID also stores a run. Unlike ``list_environments``, this method omits such
-        IDs.
+        In contrast, ``list_environments`` includes every ID for which a sync was attempted, even a mistyped ID.
         """
         return set(filter(self.get_last_sync_times, self.list_environments()))
 

@@ -1,8 +1,10 @@
 """Create SQLite database files, and detect a database that has been deleted or emptied (R8).
 
-SQLite treats a missing or empty file as a new database, which would hide data loss. configdb-sync therefore never
-creates an empty database file, and never deletes a database's lock file. An empty database file, or a lock file without
-a database, shows that data was lost.
+SQLite treats a missing or empty file as a new database, which would hide data loss. This module recognizes two signs of
+data loss:
+
+- The database file is empty. configdb-sync never creates an empty database file.
+- The database file is missing, but its lock file exists. The lock file shows that there was a database before.
 """
 
 from __future__ import annotations

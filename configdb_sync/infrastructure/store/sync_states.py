@@ -48,8 +48,11 @@ class SourceState:
 def read_source_states(database: Database, run_store: RunStore, environment_id: int) -> dict[str, SourceState]:
     """Return the state of every data source that has a sync record or an open problem.
 
-    The state is BUILD while a sync is running. It is ERROR if the last sync died, or if the latest attempt to sync the
-    data source or one of its nodes failed. Otherwise it is ACTIVE.
+    The first matching state applies:
+
+    - BUILD: A sync is running.
+    - ERROR: The last sync crashed, or the data source could not be synced on at least one node.
+    - ACTIVE: All other cases.
     """
     active_run = run_store.find_running(environment_id)
     _, documents, problems = database.read(
@@ -192,8 +195,12 @@ def read_matrix(
 def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collection[str] = ()) -> SyncMatrix:
     """Compute the sync state of each data source on each node, using data from the state database.
 
-    The state is BUILD if the node is waiting for a running sync. It is ERROR if the data source or the whole node
-    failed in the node's last sync, or if that sync died before it processed the node. Otherwise it is ACTIVE.
+    The first matching state applies:
+
+    - BUILD: The node is waiting for a running sync.
+    - ERROR: The node's last sync crashed before it reached the node.
+    - ERROR: The node's last sync failed, either for this data source or for the whole node.
+    - ACTIVE: All other cases.
     """
     data_source_names = set(data_sources)
     data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}

@@ -4,8 +4,12 @@ A *holding* is the group of data sources that one tenant owns in one environment
 moving an environment to another tenant usually updates a single row. Each holding row and tenant row stores how many of
 its data sources are in each status.
 
-A row's ``version`` column increases whenever its API representation changes. The API can also preview a move to another
-tenant, and the ``tag`` column increases whenever that preview would change. Times are microseconds since 1970, UTC.
+Each row has two change counters:
+
+- ``version`` increases whenever the row's API representation changes.
+- ``tag`` increases only for changes that are visible in the preview of a move to another tenant.
+
+Times are microseconds since 1970, UTC.
 """
 
 from __future__ import annotations

@@ -227,7 +227,7 @@ class TokenBuckets:
 def create_rate_limiter(clock: Clock, rate: float, burst_seconds: float = 2) -> TokenBuckets | None:
     """Return a limiter for ``rate`` requests per second, or None (no limit) if ``rate`` is 0.
 
-    A burst may use up ``burst_seconds`` worth of requests.
+    A client may send up to ``rate * burst_seconds`` requests in one burst.
     """
     return TokenBuckets(clock, rate, max(1.0, burst_seconds * rate)) if rate > 0 else None
 
@@ -269,9 +269,10 @@ class RateLimitedAccess:
 def limit_invalid_tokens(inner: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
     """Limit each address to ``rate`` invalid tokens per second in this process. A rate of 0 means no limit.
 
-    Each worker process counts separately, so ``rate`` is this process's share of the total limit. With Keystone, only
-    short bursts are allowed, because every invalid token causes a Keystone request. Without Keystone, longer bursts are
-    allowed, because the check is cheap and many clients may share an address.
+    Each worker process counts separately, so ``rate`` is this process's share of the total limit.
+
+    If ``keystone`` is true, only short bursts are allowed, because every invalid token causes a Keystone request.
+    Otherwise, tokens are cheap to check, so longer bursts are allowed in case many clients share an address.
     """
     buckets = create_rate_limiter(clock, rate, burst_seconds=2 if keystone else 8)
     return inner if buckets is None else RateLimitedAccess(inner, buckets)
@@ -285,9 +286,10 @@ class _CachedCaller(NamedTuple):
 class KeystoneAccess:
     """Authenticates Keystone tokens. Thread-safe.
 
-    Identity headers sent by the client are ignored, because keystonemiddleware only sees a blank request with the
-    token. Each validation costs Keystone about 7 ms, so results are cached. A revoked token therefore stays valid for
-    up to ``TOKEN_CACHE_SECONDS``.
+    Only the token is passed to keystonemiddleware, so a client cannot forge identity headers such as ``X-Roles``.
+
+    Each validation costs Keystone about 7 ms, so results are cached. A revoked token therefore stays valid for up to
+    ``TOKEN_CACHE_SECONDS``.
     """
 
     def __init__(

@@ -92,8 +92,11 @@ class ClientTable:
         """Close connections until their number is within the limit.
 
         Connections are grouped by whether they are authenticated and whether they are waiting for the WSGI application.
-        Each step closes the least recently active connection in the largest group. If that group is waiting for the
-        application, the method returns instead, and the limit remains exceeded.
+        The least recently active connection in the largest group is closed first, so that a flood of unauthenticated
+        connections does not displace authenticated clients.
+
+        The method stops early if the largest group is waiting for the application. Otherwise, a busy server would drop
+        each queued request just before its turn.
         """
         while self.is_over_limit:
             groups = defaultdict(list)

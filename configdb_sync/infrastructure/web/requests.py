@@ -154,8 +154,8 @@ class EntityTags:
 class Preconditions:
     """The If-Match and If-None-Match headers of a request; None for a missing header.
 
-    The methods take the current ETags of the resource. The ``*`` wildcard matches if ``exists`` is true. By default,
-    the resource is assumed to exist if at least one ETag is given.
+    The methods compare the headers with the resource's current ETags. A header value of ``*`` matches any resource that
+    exists. If the ``exists`` argument is omitted, passing no ETags means that the resource does not exist.
     """
 
     match: EntityTags | None = None

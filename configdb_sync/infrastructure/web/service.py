@@ -67,8 +67,11 @@ class TransportOptions:
 def check_exposure(listen: ListenAddress, options: TransportOptions, *, unauthenticated: bool) -> None:
     """Check that the service can listen on an address without exposing secrets.
 
-    Raises ``SettingsError`` if the service would be reachable over the network without authentication or without TLS.
-    The same error is raised if the TLS certificate or key is unusable.
+    Raises ``SettingsError`` in each of these cases:
+
+    - The service is reachable over the network, and authentication is disabled.
+    - The service is reachable over the network, and has neither a TLS certificate nor a proxy in front of it.
+    - The TLS certificate or key is unusable.
     """
     certificate, key = options.certificate, options.key
     if (certificate is None) != (key is None):

@@ -113,8 +113,10 @@ def _add_member(tar: tarfile.TarFile, name: str, source: IO[bytes], size: int) -
 def unpack(path: Path, directory: Path) -> BackupManifest:
     """Extract a backup into a directory and return its manifest.
 
-    Only regular files named in ``PART_NAMES`` that match the manifest are extracted. Raises ``StateError`` if the
-    archive contains anything else, and ``SettingsError`` if other users can access it.
+    Every file must be a regular file, have a name from ``PART_NAMES``, and match the manifest. Otherwise,
+    ``StateError`` is raised.
+
+    A backup contains secrets, so ``SettingsError`` is raised if other users can access the archive.
     """
     try:
         # Anyone who can read a backup has all its passwords, and anyone who can write it controls the restored state.

@@ -89,11 +89,11 @@ def _iter_pending_keys(key_states: Iterable[KeyState]) -> Iterator[tuple[tuple[s
 def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
     """Yield a finding for each file that cannot be synced until the operator decides what to do (F8).
 
-    Such a file has either a withheld change or a value of unknown origin. Each finding suggests a command that resolves
-    the problem on all nodes.
+    A decision is needed if a change to the file was withheld, or if the file contains a value of unknown origin. Each
+    finding suggests a command to run.
 
-    ``unsafe_digest`` is the argument to ``configdb-sync approve`` that approves all withheld changes. It is None if
-    only some nodes were examined.
+    ``unsafe_digest`` is the argument to ``configdb-sync approve`` that approves all withheld changes. Pass None if only
+    some nodes were examined. The finding then suggests ``plan``, which prints the digest for all nodes.
     """
     advice = f"run `configdb-sync approve {unsafe_digest}`, then `configdb-sync sync --env {environment_id}`"
     if unsafe_digest is None:
@@ -167,8 +167,9 @@ def collect_deployment_findings(
 ) -> list[Finding]:
     """Return one finding for each key that is synced but not deployed. The finding lists the affected nodes.
 
-    A node may already have a more specific finding for the key, for example because the option was edited manually. In
-    that case, the specific finding is returned too, and the node is omitted from the general finding (U38).
+    ``open_findings`` may already explain why a key needs a deployment on one node, for example after a manual edit. The
+    existing finding is then included in the result. To avoid reporting the node twice, it is omitted from the key's
+    list of affected nodes (U38).
     """
     edits = index_lost_keys(open_findings)
     findings = []
@@ -205,7 +206,7 @@ def find_restored_overrides(environment_id: int, nodes: Iterable[NodeReport]) ->
 def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
     """Return the node-specific ``not-deployed`` findings, indexed by ``(node ID, key)``.
 
-    Such a finding reports that an override may no longer be in effect on the node, for example after a manual edit.
+    Each finding reports that an override may no longer be in effect on the node, for example after a manual edit.
     """
     return {
         (finding.node, finding.key): finding
@@ -328,7 +329,10 @@ def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
 
 
 def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[ConfigDBSyncError]]) -> Iterator[Finding]:
-    """Yield a finding for each file or node with errors, except for the errors handled by ``find_undecided``."""
+    """Yield a finding for each file or node with errors.
+
+    Errors that require a decision by the operator are skipped, because ``find_undecided`` reports them.
+    """
     for node_id, node_problems in problems_by_node.items():
         problems_by_source = defaultdict(list)
         for error in node_problems:

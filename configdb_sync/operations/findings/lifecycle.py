@@ -123,7 +123,8 @@ def record_check(
         environment_id: The environment that was checked.
         findings: The problems that the watch cycle detected.
         overrides: The override findings and the sync plan that they are based on, or None if planning failed.
-        has_evaluated_nodes: The result of ``can_evaluate_nodes`` for this cycle.
+        has_evaluated_nodes: Whether the cycle's view of the nodes' files is reliable enough to resolve findings about
+            them. See ``can_evaluate_nodes``.
     """
     was_rechecked = build_recheck_filter(None if overrides is None else overrides.plan)
     must_stay_open = overrides.must_stay_open if overrides is not None and has_evaluated_nodes else _needs_files
@@ -174,7 +175,8 @@ def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
 def record_interrupted_batch(store: FindingStore, environment_id: int, open_batch: OpenBatch | None) -> None:
     """Open a ``rollout-interrupted`` finding for each node in an interrupted batch (U39).
 
-    All other findings of this kind are resolved. ``open_batch`` is None if no batch was interrupted.
+    Any ``rollout-interrupted`` findings for other nodes are resolved. If no batch was interrupted, pass None to resolve
+    them for all nodes.
     """
     kind = FindingKind.ROLLOUT_INTERRUPTED
     if open_batch is None:
@@ -210,7 +212,8 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
 def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: Collection[str]) -> None:
     """Replace the stored list of removed nodes with ``removed_ids``, and resolve the findings for these nodes.
 
-    A ``rollout-interrupted`` finding remains open until the rollout is finished. See ``store.removed_nodes``.
+    The exception is a ``rollout-interrupted`` finding, which remains open because the rollout still has to be finished.
+    See ``store.removed_nodes``.
     """
     nodes = RemovedNodeStore(store.database, environment_id)
     old_ids = nodes.load()
@@ -247,8 +250,11 @@ def record_existence(store: FindingStore, environment_id: int) -> None:
 def can_evaluate_nodes(run: Run) -> bool:
     """Return whether a run's results are reliable enough to resolve findings about nodes.
 
-    This is always true if the run uses a writable source. A read-only source, such as Nailgun, does not show the actual
-    files on the nodes. It is therefore trusted only if the environment has not been synced from any other source.
+    The result depends on where the run reads the nodes' data:
+
+    - A writable source shows the actual files, so it is always reliable.
+    - A read-only source, such as Nailgun, cannot show whether a problem in a node's file was fixed. It is reliable only
+      if all of the environment's syncs have used this same source.
     """
     locations = RunStore(run.database, run.clock).list_sources(run.options.environment)
     return run.source.supports_writes or set(locations) <= {run.nodes.location}

@@ -127,7 +127,7 @@ class Finding(msgspec.Struct, frozen=True):
     def is_pending_without_keys(self) -> bool:
         """Whether this finding reports a pending change that is not an override, such as a first upload.
 
-        Such changes can be detected only by computing a sync plan.
+        No overridden key is involved, so only a sync plan can show whether the change is still pending.
         """
         return self.kind is FindingKind.PENDING and not self.count
 

@@ -1,7 +1,7 @@
 """Storage for findings and for the result of each environment's last watch cycle (U29).
 
-The status page and the metrics read from this store. When the text of a finding changes, the finding keeps its ID and
-its history. The exception is ``value-failed``, where the text is part of the ID.
+The status page and the metrics read from this store. A finding keeps its history as long as its ID (see ``Finding.id``)
+stays the same.
 
 After a downgrade, the database may contain finding kinds from a newer release. The store never reads or changes these
 rows, so they are intact after the next upgrade, and adding a kind does not require a migration.

@@ -136,7 +136,7 @@ CONFIGDB_API = Preset("api", "configdb", "listen", 8082, _get_api_tls_options)
 def require_api_url(settings: Settings, master: Master) -> str:
     """Return the URL at which other machines can reach the ConfigDB API.
 
-    Raises ``SettingsError`` if the settings do not provide such a URL.
+    Raises ``SettingsError`` if the URL cannot be determined from the settings.
     """
     url = _get_api_url(master, settings.services[CONFIGDB_API.server])
     if url is None:
@@ -151,8 +151,8 @@ def require_api_url(settings: Settings, master: Master) -> str:
 def list_api_urls(settings: Settings, master: Master) -> set[str]:
     """Return the URLs under which the ConfigDB API may be registered in the Keystone catalog.
 
-    The result includes both the preset's URL and the current URL, because the settings file may have changed the
-    address after registration.
+    The result includes the URL that was stored when the API was enabled (the preset), and the URL from the current
+    settings. They differ if the operator has since changed the address in the settings file.
     """
     sources = (settings.services, read_preset(CONFIGDB_API.name))
     return {url for sections in sources if (url := _get_api_url(master, sections.get(CONFIGDB_API.server, {})))}

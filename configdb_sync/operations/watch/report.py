@@ -30,7 +30,7 @@ class EnvironmentCheck:
     def discarded_edits(self) -> list[tuple[str, str]]:
         """A ``(node ID, warning)`` pair for each manual edit that the sync overwrote (U36).
 
-        These edits no longer appear in the findings.
+        The findings come from a check after the sync, so they no longer show the overwritten edits.
         """
         return [
             (node.plan.node, warning.message)

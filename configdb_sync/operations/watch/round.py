@@ -67,8 +67,8 @@ class WatchLimits:
 class WatchResult:
     """The stored result of checking an environment, with its open findings and the resulting exit code.
 
-    ``overwritten_ids`` contains the nodes on which an overridden value was edited manually. These nodes need a sync,
-    although they do not have a "pending" finding.
+    ``overwritten_ids`` contains the nodes on which an overridden value was edited manually. The edit is reported as
+    drift rather than as a pending change, but the node still needs a sync to restore the override.
     """
 
     round: WatchRound

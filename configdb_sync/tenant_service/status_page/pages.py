@@ -300,7 +300,8 @@ def _require_sign_in_flow(request: Request[Any]) -> SignInFlow:
 def normalize_page_url(router: Router, url: str) -> str | None:
     """Convert an untrusted URL to a safe redirect target.
 
-    Only status pages that require signing in are valid targets. Returns None for any other URL.
+    The result is used for the redirect after signing in, so it must be a status page that requires a session. Returns
+    None for any other URL, such as another site or the sign-in form itself.
     """
     if not url.startswith(ROOT_URL):
         return None

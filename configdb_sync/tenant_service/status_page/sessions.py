@@ -4,8 +4,8 @@ A session cookie is accepted only for viewing pages, and signing out revokes it.
 
 - With ``--auth token``, the cookie is signed with the token but does not contain it. A stolen cookie therefore gives
   read access for a few hours at most.
-- With Keystone, the cookie contains the user's Keystone token. The token is encrypted, because browsers send a cookie
-  to every port of the host.
+- With Keystone, the cookie contains the user's Keystone token. Browsers send a cookie to every port of the host, so the
+  token is encrypted to hide it from other services there.
 """
 
 from __future__ import annotations
@@ -70,7 +70,8 @@ class Sessions(Protocol):
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Revoke the session's Keystone token, if there is one, and return the cookie's expiry time.
 
-        Raises ``HTTPError`` 401 if the cookie is invalid, or 503 if it cannot be checked.
+        The caller must record the session as revoked until that time. Raises ``HTTPError`` 401 if the cookie is
+        invalid, or 503 if it cannot be checked.
         """
 
     def get_session_id(self, cookie: str) -> str:
@@ -114,7 +115,7 @@ class TokenSessions(Sessions):
         return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self.access.token, "REMOTE_ADDR": client_address})
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
-        """Return the expiry time of a valid cookie."""
+        """Verify the cookie and return its expiry time. The caller records the session as revoked until then."""
         del client_address
         return self._verify_cookie(cookie, now).expires_at
 
@@ -211,7 +212,10 @@ class KeystoneSessions(Sessions):
         return now + _MAX_KEYSTONE_TOKEN_SECONDS
 
     def get_session_id(self, cookie: str) -> str:
-        """Return the decrypted Keystone token, which does not depend on how the cookie is Base64-encoded."""
+        """Return the decrypted Keystone token as the session ID.
+
+        The cookie itself is unsuitable, because a client could reuse a revoked cookie by changing its Base64 encoding.
+        """
         return self._decrypt(cookie)
 
     def _decrypt(self, cookie: str) -> str:

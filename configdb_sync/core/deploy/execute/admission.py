@@ -1,6 +1,7 @@
 """Block a change on all nodes when its rollout starts, and then unblock it for one batch at a time (U39).
 
-This state is stored in an *attempt* record, whose life cycle is described in ``core.overrides.attempts``.
+While a change is blocked on a node, a sync keeps the node's previous overrides. The blocked change is stored in an
+*attempt* record, whose life cycle is described in ``core.overrides.attempts``.
 
 Only the first step, which blocks the change, is essential for safety. If a later step fails or never runs, the change
 remains blocked on all nodes whose batch has not started.
@@ -28,7 +29,11 @@ from configdb_sync.errors import ConfigDBSyncError, UnsafeError
 
 
 def check_retry(rollout: Rollout) -> None:
-    """Raise ``UnsafeError`` if a value that failed the ``--check`` command is retried without ``--check``."""
+    """Raise ``UnsafeError`` if a retry needs a ``--check`` command, but the operator did not give one.
+
+    The command is needed if a value failed ``--check`` in an earlier rollout. Without the command, the retry could
+    succeed although the problem remains.
+    """
     plan = rollout.report.plan
     labels = [failure.label for failure in plan.failures if failure.has_failed_command]
     if plan.is_retry and labels and rollout.is_probe_missing:
@@ -36,9 +41,10 @@ def check_retry(rollout: Rollout) -> None:
 
 
 def begin_attempt(rollout: Rollout, plan: RolloutPlan) -> None:
-    """Block the planned changes on all nodes except the nodes that are synced first (``plan.first_ids``).
+    """Block the planned changes, so that no node receives them before its batch starts.
 
-    Raises ``ConfigDBSyncError``.
+    The changes are not blocked on ``plan.first_ids``, because the rollout is about to sync these nodes. Raises
+    ``ConfigDBSyncError``.
     """
     if plan.is_noop:
         return
@@ -66,8 +72,8 @@ def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
 
     Errors are added to the report instead of being raised.
 
-    A rollout may begin by completing a batch that an earlier rollout left unfinished. Pass ``is_final=False`` after
-    such a batch, because the rollout's own batches have not run yet.
+    Pass ``is_final=False`` if the rollout has so far only completed an earlier rollout's unfinished batch. The rollout
+    is then not treated as successful, because its own batches still have to run.
     """
     report = rollout.report
     is_complete = not (report.errors or report.undeployed or report.unstarted_ids or report.is_declined)
@@ -105,7 +111,7 @@ def record_failure(
     passed_ids: Collection[str] = (),
     failed_tasks: Mapping[str, str] | None = None,
 ) -> None:
-    """If a batch failed, record that its change must be corrected or explicitly retried.
+    """If a batch failed, block its change until the operator corrects it or passes ``--retry``.
 
     Errors are added to the report instead of being raised, so that they do not prevent a rollback.
 
@@ -218,10 +224,10 @@ def _list_top_level(keys: KeyDigests) -> frozenset[str]:
 
 
 def remove_from_files(rollout: Rollout) -> None:
-    """Sync the nodes whose Hiera files still contain a change that failed in this rollout.
+    """Remove a change that failed in this rollout from the nodes' Hiera files, by syncing the nodes.
 
-    During a normal deployment, the plugin's stages would remove the change from the files. However, the stages do not
-    run when an operator starts individual tasks, so those tasks would apply the failed change.
+    This cannot wait for the sync in Fuel's next deployment. An operator can also run individual Fuel tasks, which do
+    not sync first and would apply the failed change again.
     """
     if not rollout.report.failures:
         return

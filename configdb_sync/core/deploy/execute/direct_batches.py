@@ -86,7 +86,8 @@ def finish_direct(rollout: Rollout, open_batch: OpenBatch) -> None:
 def resume_direct(rollout: Rollout, open_batch: OpenBatch) -> None:
     """Resume an interrupted batch of service options.
 
-    Resuming may restart services. If a restart is no longer safe, an error is raised and the batch remains unfinished.
+    Resuming may restart services. If a restart is no longer safe, for example because another controller is now
+    unhealthy, an error is raised and the batch remains unfinished.
     """
     rollout.transactions.check_idle()
     conditions = rollout.transactions.find_conditions()

@@ -89,7 +89,11 @@ class FuelTransactions:
             )
 
     def list_warnings(self, plan: RolloutPlan) -> list[str]:
-        """Return warnings if a rollout that started now would be delayed, be refused, or deploy extra changes."""
+        """Return warnings about conditions that would affect the plan if it ran now.
+
+        Examples are an interrupted batch that must be finished first, a running Fuel deployment, and changes that were
+        saved in Fuel but not deployed.
+        """
         if self.journal.load().open_batch is not None:
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
@@ -237,8 +241,8 @@ class FuelTransactions:
         Changes may have been saved in Fuel but not deployed yet. If the transaction remained in the history, Fuel would
         treat those changes as deployed.
 
-        ``history_id`` is the result of ``find_history_id``. Raises ``RolloutFailedError`` if the transaction could not
-        be deleted in time, in which case Fuel may skip a saved change.
+        ``history_id`` is the result of ``find_history_id``. Raises ``RolloutFailedError`` if the deletion fails, or if
+        another deployment started before the deletion. In both cases, Fuel might skip a saved change.
         """
         try:
             if open_batch.id is None:
@@ -270,7 +274,10 @@ class FuelTransactions:
         return candidate if candidate and (candidate.has_history or candidate.name == PARENT_NAME) else None
 
     def find_history_id(self, transaction_id: int) -> int:
-        """Return the ID of the child transaction that holds the task history, falling back to ``transaction_id``."""
+        """Return the ID under which Nailgun stores a transaction's task history.
+
+        Nailgun may store the history in a child transaction. If no child is found, ``transaction_id`` is returned.
+        """
         transaction = self.nailgun.get_transaction(transaction_id)
         owner = transaction and self.nailgun.find_history_owner(transaction)
         return owner.id if owner else transaction_id

@@ -2,9 +2,11 @@
 
 If no Puppet manifest declares an option, Fuel writes it only after starting the service, so a restart is required.
 
-Normally, only ``deploy`` may restart services. New nodes are an exception, because they do not host instances yet. The
-``post`` stage starts a background job that restarts their services. New controllers are excluded because they already
-serve requests. Their services are restarted by ``deploy``, which checks the other controllers first.
+The ``post`` stage starts a background job that performs the restart. This is safe outside a rollout, because new nodes
+do not host instances yet.
+
+The job skips new controllers, which already serve requests. Their services are restarted by ``deploy``, which checks
+the other controllers first.
 
 The same job checks existing nodes on which Fuel deployed a change outside a rollout. See ``verify.unverified_changes``.
 """
@@ -47,7 +49,10 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class NewNodeFinisher:
-    """Restarts the services on new nodes, and records the result. See ``RolloutTarget`` for ``change_attempts``."""
+    """Restarts the services on new nodes, and records the result.
+
+    The ``change_attempts`` callback updates the stored record of blocked changes, as in ``RolloutTarget``.
+    """
 
     tracker: DeploymentTracker
     journal: RolloutJournal

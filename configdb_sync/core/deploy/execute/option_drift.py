@@ -46,8 +46,8 @@ class OptionEdit(NamedTuple):
 
     Attributes:
         entry: The deployment record of the key that sets the option.
-        daemons: The daemons that may have started while the file contained a different value. Set only if the file is
-            correct now.
+        daemons: Empty if the file has the wrong value now. If the file is correct again, this lists the daemons that
+            may have started while the value was wrong.
     """
 
     node_id: str
@@ -75,6 +75,9 @@ def mark_reset_options(
     tracker: DeploymentTracker, transactions: FuelTransactions, services: NodeServices, node_ids: Collection[str]
 ) -> list[OptionEdit]:
     """Mark an option as undeployed if Fuel may have restarted its daemon while the file had a different value.
+
+    A Fuel task can write an option's base value and restart the daemon before the override is written again. The file
+    is then correct, but the daemon runs with the base value.
 
     Call this function only after the Fuel tasks on these nodes have finished. It sends one request to each node that
     has a deployed option, and returns the affected options. Raises ``ConfigDBSyncError``.

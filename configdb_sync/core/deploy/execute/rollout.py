@@ -81,7 +81,7 @@ class Rollout:
         report: The report to show if the rollout ends now. It lists a batch as undeployed until its checks pass.
         begun_keys: The keys of all started batches, by node ID. The revert instructions are based on these keys.
         has_started: Whether the rollout has changed anything. From then on, errors are added to the report instead of
-            being raised, so that the operator also sees the changes.
+            being raised, so that the operator still receives a report of what was changed.
     """
 
     target: RolloutTarget
@@ -143,7 +143,10 @@ class Rollout:
 
     @property
     def is_probe_missing(self) -> bool:
-        """Whether the operator neither gave a ``--check`` command nor waived it with ``--allow-stop check:command``."""
+        """Whether the rollout was started without a ``--check`` command.
+
+        False if the operator chose to skip the check by passing ``--allow-stop check:command``.
+        """
         return self.probe is None and not self.health.may_stop(PROBE_ITEM)
 
     def lacks_probe(self, open_batch: OpenBatch) -> bool:

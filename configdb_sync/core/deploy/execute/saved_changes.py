@@ -20,7 +20,7 @@ from configdb_sync.fuel.nailgun.model import NailgunNode, UndeployedChange
 
 
 class UndeployedChangesError(UnsafeError):
-    """Changes were saved in Fuel but not deployed, and the nodes of a batch would get them."""
+    """The rollout was refused, because its tasks would also apply changes saved in Fuel but not yet deployed."""
 
 
 @dataclass(frozen=True)
@@ -53,8 +53,11 @@ class SavedChanges:
     def check(self, *, is_repair: bool, is_allowed: bool) -> None:
         """Raise ``UndeployedChangesError`` if saved changes prevent the rollout from running tasks.
 
-        The tasks may run if the operator has allowed saved changes (``is_allowed``). They may also run to repair a
-        failed node (``is_repair``), unless the saved changes affect the networks or the set of controllers.
+        Saved changes are tolerated in two cases:
+
+        - The operator has explicitly allowed them (``is_allowed``).
+        - The rollout repairs a failed node (``is_repair``), and the saved changes leave the networks and the set of
+          controllers as they are.
         """
         if not self.names or is_allowed or (is_repair and not self.are_disruptive):
             return

@@ -130,8 +130,8 @@ class ServiceSupervisor:
         The nodes must have been synced first. Returns any errors by node ID.
 
         This method is also called after Fuel tasks, because successful tasks do not prove that an option was written.
-        For example, if any entry under the ``configuration`` key has a ``notify`` parameter, the tasks write only the
-        options that a Puppet manifest declares. They silently skip the rest.
+        For example, a ``notify`` parameter under the ``configuration`` key stops Fuel's final task for writing options.
+        Options that no Puppet manifest declares are then silently skipped.
         """
         if self.nodes is None:
             return {}
@@ -163,8 +163,9 @@ class ServiceSupervisor:
     def remove_options(self, batch: Batch) -> None:
         """Delete service options from the configuration files after their overrides have been removed.
 
-        Puppet does not remove an option when it stops managing it, and there is no way to tell which options Fuel
-        manages. Call this method before the Fuel tasks run, so that they can write the base value if there is one.
+        Puppet would leave the overridden values in the files. Call this method before the Fuel tasks run. If Fuel
+        manages an option, the tasks then write Fuel's value again. Otherwise, the option remains unset.
+
         Raises ``RolloutFailedError``.
         """
         writes: dict[str, dict[ServiceOption, OptionTexts]] = defaultdict(dict)
@@ -192,8 +193,8 @@ class ServiceSupervisor:
 
         This method handles two cases in which Fuel tasks cannot repair a daemon:
 
-        - The faulty option is not declared in any manifest. Fuel corrects such an option only after it has tried to
-          start the daemon.
+        - The daemon failed because of an option that no manifest declares. Fuel tries to start the daemon before it
+          writes the corrected value, so the start fails again.
 
         - Pacemaker has given up on the daemon, so Fuel does not start it.
 
@@ -220,8 +221,8 @@ class ServiceSupervisor:
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
         """Restart only the daemons that have not read the changed options. Raises ``RolloutFailedError``.
 
-        Some changes may still not be in effect afterwards. Returns the Puppet resource types of those options, such as
-        ``nova_config``, by node ID.
+        Returns the Puppet resource types (such as ``nova_config``) whose changes could not be confirmed to be in
+        effect, by node ID. For example, no daemon can be restarted if the nodes are local directories.
         """
         unread_types: dict[str, set[str]] = {}
         for node_id, keys in batch.keys.items():

@@ -37,7 +37,8 @@ class BatchResult(NamedTuple):
         down: The health items that are no longer healthy, by node ID. Includes other members of the same cluster.
         unread: The Puppet resource types (such as ``nova_config``) with changes that may not be in effect yet, by node
             ID.
-        failed: The subset of ``down`` that is attributed to this batch.
+        failed: The part of ``down`` that is attributed to this batch's change. For example, a failed ``--check``
+            command is not attributed to a batch that repairs an already broken node.
     """
 
     healthy_ids: set[str]
@@ -70,8 +71,8 @@ def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
 def activate_options(rollout: Rollout, open_batch: OpenBatch) -> Mapping[str, Collection[str]] | None:
     """Write a batch's options, and restart the daemons that use them.
 
-    Some changes may still not be in effect afterwards. Returns the Puppet resource types of those options, such as
-    ``nova_config``, by node ID. Returns None if a step failed.
+    Returns None if a step failed. Otherwise, returns the Puppet resource types (such as ``nova_config``) whose changes
+    could not be confirmed to be in effect, by node ID.
     """
     batch = open_batch.batch
     changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) or batch.is_direct else {}
@@ -106,7 +107,8 @@ def activate_options(rollout: Rollout, open_batch: OpenBatch) -> Mapping[str, Co
 def find_withdrawn_options(batch: Batch, nodes: Mapping[str, NodeChanges]) -> set[tuple[str, KeyPath]]:
     """Return the ``(node ID, key)`` pairs of the option overrides that have changed since the batch started.
 
-    Restarting a service would activate the outdated values of these options.
+    The batch may already have written the earlier values to the configuration files. Restarting a service would then
+    activate values that the operator no longer wants.
     """
     digests = {
         (node_id, key.path): key.digest

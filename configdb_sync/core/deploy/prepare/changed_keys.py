@@ -53,7 +53,8 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 class ChangeFinder:
     """Finds the keys that will need a deployment after the current rules are synced.
 
-    If ``nailgun`` is None, the result may include keys that Fuel has already deployed.
+    If ``nailgun`` is None, Fuel's deployments cannot be looked up, so the result may include keys that Fuel has already
+    deployed.
     """
 
     tracker: DeploymentTracker
@@ -90,8 +91,9 @@ class ChangeFinder:
         Args:
             admission: Which blocked changes to include (U39).
             with_values: Whether to include the old and new values, which are needed to display a plan.
-            use_representatives: Whether to read only one node from each group of equivalent nodes. Use this only for a
-                dry run, because a real rollout must read every node that it changes.
+            use_representatives: Whether to save requests by reading only one of the nodes on which the overrides have
+                the same effect. Use this only for a dry run, because a real rollout must read every node that it
+                changes.
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()

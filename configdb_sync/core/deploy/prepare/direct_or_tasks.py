@@ -65,10 +65,11 @@ def find_key_obstacle(
 def find_data_obstacle(documents: Documents, masker: Masker) -> str | None:
     """Return the reason why a node's effective data may cause Fuel tasks to skip options, or None.
 
-    The data includes Fuel's ``openstack-config`` files.
+    An example is a ``configuration_options`` key in any file, including Fuel's ``openstack-config`` files. Writing
+    options directly is then unsafe, because Fuel's next deployment might not write the same values.
 
-    ``configuration.mysql`` and ``notify`` entries are not reported. They only stop Fuel's final task for writing
-    service options. That task then leaves the configuration files unchanged, so directly written options are preserved.
+    ``configuration.mysql`` and ``notify`` entries are harmless here. They prevent Fuel's final task from writing
+    options at all, so it cannot overwrite an option that was written directly.
     """
     entries: set[KeyPath] = set()
     for document in documents.values():

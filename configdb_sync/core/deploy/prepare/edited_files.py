@@ -39,7 +39,8 @@ class _NodeEdits:
 class ManualEditFinder:
     """Collects the manual edits for one rollout.
 
-    Each node is read once. Later edits are taken from the rollout's sync reports.
+    Each node's files are read once, during planning. If someone edits a file after that, the rollout's sync finds the
+    edit, and ``note_sync`` records it.
 
     Attributes:
         open_run: Opens a sync run for the given node IDs. The run is only planned, never applied.

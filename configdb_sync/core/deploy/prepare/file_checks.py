@@ -30,7 +30,10 @@ NodeFacts: TypeAlias = Mapping[ServiceOption, OptionFacts]
 
 
 def list_deciding_readers(facts: OptionFacts) -> list[Daemon]:
-    """Return the daemons that take the option from the changed file, rather than from a source with higher priority."""
+    """Return the daemons that take the option's value from the changed file.
+
+    A daemon is omitted if it takes the value from elsewhere, such as a configuration file that it reads later.
+    """
     return [reader for reader in facts.readers if facts.find_shadowing_lines(reader) is None]
 
 
@@ -55,8 +58,10 @@ def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
 def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> Iterator[tuple[str, str]]:
     """Yield ``(node ID, message)`` for each existing configuration line that would make a restart fail.
 
-    Lines that set the rollout's own options are ignored. Any other invalid line must have been added after the daemon
-    started. Such a line is dangerous, because rolling back the batch would not remove it. Raises ``BusError``.
+    For example, someone may have added an invalid line while the daemon was running. The rollout's restart would then
+    fail, and a rollback would not help, because it restores only the options that the rollout changed.
+
+    Lines that the rollout is about to replace are ignored. Raises ``BusError``.
     """
     files = {node_id: _collect_files(node_facts) for node_id, node_facts in nodes.items()}
     for node_id, node_files in files.items():

@@ -1,8 +1,8 @@
 """Compute the old and new values that a rollout plan displays (U40).
 
-The old value is the last deployed value, so a sync does not change it. The deployment tracker stores only a digest of
-this value. To recover the value, this module applies current and former rules until the result matches the digest. A
-*leaf* is a single value inside a nested mapping, such as ``rabbit.user``.
+The old value is the value that was last deployed, even if a newer value has been synced since. Only its digest is
+stored. To recover the value, this module tries current and former rules until one produces a value with the same
+digest. A *leaf* is a single value inside a nested mapping, such as ``rabbit.user``.
 
 This module performs no I/O.
 """
@@ -51,8 +51,8 @@ class ValueFinder:
     ) -> tuple[PlannedValue, ...]:
         """Return the individual values that change under a node's ``keys``, with secrets masked.
 
-        For example, the key ``rabbit`` may produce an entry for ``rabbit.user``. If none of a key's nested values
-        change, the result contains one entry for the whole key.
+        For example, the key ``rabbit`` may produce an entry for ``rabbit.user``. If no value inside ``rabbit`` changes,
+        the result contains an entry for ``rabbit`` itself, so that the key still appears in the plan.
         """
         data, paths = rendering.data, {key.path for key in keys}
         values: list[PlannedValue] = []

@@ -79,7 +79,8 @@ class PlanOptionCheck:
     def hide_skipped_keys(self, changes: NodeChanges) -> NodeChanges:
         """Return a node's changes without the keys that the last plan skipped.
 
-        A skipped key is included again if its override has changed since that plan.
+        A plan skips a key if the daemons already use its value, or if the value would have no effect. If the key's
+        override has changed since the plan was built, the key is kept in the result.
         """
         effects = {key.effect for key in self.skipped_keys.get(changes.node.id, ())}
         return drop_keys(changes, [key for key in changes.keys if key.effect in effects])

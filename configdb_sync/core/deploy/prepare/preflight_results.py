@@ -110,9 +110,10 @@ def add_preflight_problems(
 
 
 def add_endangered_files(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], replies: FileReplies) -> RolloutPlan:
-    """Return a copy of the plan with a warning for each configuration file that Fuel tasks would damage.
+    """Return a copy of the plan that reports configuration files with a duplicate section.
 
-    If the plan changes an option in such a file, an error is added instead of a warning.
+    Fuel tasks may delete options from a duplicate section when they write to the file. This is reported as an error if
+    the plan changes an option in the file, and as a warning otherwise.
     """
     dangers: list[tuple[str, str]] = []
     errors: list[tuple[str, str]] = []
@@ -135,7 +136,11 @@ def _add_messages(
 def add_skipped_keys(
     plan: RolloutPlan, settled: Mapping[str, tuple[ChangedKey, ...]], ignored: Mapping[str, tuple[ChangedKey, ...]]
 ) -> RolloutPlan:
-    """Return a copy of the plan that explains why the given keys are skipped. See ``classify_changes``."""
+    """Return a copy of the plan that explains why some keys are not deployed.
+
+    ``settled`` contains the keys whose values the daemons already use, and ``ignored`` contains the keys that would
+    have no effect. Both are indexed by node ID.
+    """
     settled = {node_id: keys for node_id, keys in settled.items() if keys}
     notes = [
         (node_id, f"{format_key(key.key)} does not need a restart, because the service already runs with that value")
@@ -206,8 +211,8 @@ def _find_settled_keys(changes: NodeChanges) -> tuple[ChangedKey, ...]:
 def find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
     """Return the changed keys that would have no effect on the node.
 
-    A key is returned if it sets an option that every daemon takes from a source with higher priority, such as another
-    configuration file.
+    For example, changing an option in ``neutron.conf`` has no effect if every daemon also reads a later configuration
+    file that sets the same option.
     """
     options = _find_ignored_options(changes, facts)
     return tuple(key for key in _iter_option_keys(changes) if key.options & options)
@@ -235,7 +240,10 @@ def _iter_option_keys(changes: NodeChanges) -> Iterator[ChangedKey]:
 
 
 def drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChanges:
-    """Return a node's changes without the ``dropped`` keys, which must only set options in known files."""
+    """Return a node's changes without the ``dropped`` keys.
+
+    Pass only keys that set service options in the configuration files listed in ``OPTION_FILES``.
+    """
     if not dropped:
         return changes
     keys = tuple(key for key in changes.keys if key not in dropped)

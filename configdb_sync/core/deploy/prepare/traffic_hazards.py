@@ -22,8 +22,8 @@ class Hazard(NamedTuple):
     Attributes:
         keys: Globs that match the risky keys and options.
         consequence: The end of the warning "deploying KEY on NODE ...".
-        programs: The daemons whose restart causes the risk, if known. The warning is omitted for a batch that runs no
-            Fuel tasks and does not restart these daemons.
+        programs: The daemons whose restart causes the risk, if known. A batch that only writes service options produces
+            the warning only if it restarts one of these daemons.
     """
 
     roles: tuple[str, ...]

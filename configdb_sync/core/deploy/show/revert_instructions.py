@@ -7,8 +7,8 @@ the bad value. The advice is therefore based on the last change to each key that
 last change to the key  advice
 ======================  ================================================================================
 set a value             Undo the change.
-removed a rule          Undo the change, unless it was itself a revert. The operator must decide.
-was an undo             No undo, so that following the advice twice cannot restore a bad value.
+removed a rule          Undo the change if the operator finds that the removal caused the failure.
+was an undo             No undo, because undoing an undo could restore the bad value.
 expired or is unknown   No undo. The operator is referred to the history.
 ======================  ================================================================================
 """
@@ -57,7 +57,8 @@ def format_revert_instructions(
     Args:
         causes: The result of ``find_causes``.
         deploy_arguments: The arguments that ``deploy`` needs for the revert.
-        is_rolled_back: Whether the failed nodes were rolled back and are healthy, so that only the override remains.
+        is_rolled_back: Whether the failed nodes were rolled back and are healthy. The override is still set in
+            ConfigDB, so the operator is advised to correct or remove it.
         has_failed: Whether a task or check failed, as opposed to the rollout being interrupted.
     """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"

@@ -140,8 +140,10 @@ class HealthMonitor:
         """Return the replicated services that must remain healthy on the other controllers, by node ID.
 
         Deploying one controller can break the others, because its tasks also change accounts and Pacemaker resources.
-        Controllers that do not respond are omitted. ``down`` lists the services that an earlier rollout left down.
-        These services are omitted even if they are running now.
+        Controllers that do not respond are omitted.
+
+        ``down`` lists the services that an earlier rollout left down. They are omitted even if they are running at the
+        moment, so that this batch does not fail if they stop again.
         """
         return {
             peer_id: items
@@ -197,9 +199,10 @@ class HealthMonitor:
     ) -> dict[str, frozenset[str] | NodeError]:
         """Wait for the expected health items to become healthy, and return the failures.
 
-        The wait for a node ends when all its items are stable, when an item has clearly failed, or after ``timeout``. A
-        router or DHCP server is expected only on the node to which Neutron currently assigns it, so moving or deleting
-        it is not a failure (U43).
+        The wait for a node ends when all its items are stable, when an item has clearly failed, or after ``timeout``.
+
+        Neutron may move a router or DHCP server to another node, or delete it, during the batch. Its absence from the
+        original node is then not a failure (U43).
 
         Args:
             check_interruption: Called regularly during the wait. If it raises ``RolloutInterruptedError``, the items
@@ -292,7 +295,8 @@ class HealthMonitor:
     def recheck_outages(self, journal: RolloutJournal, is_online: Mapping[str, bool]) -> None:
         """Remove recovered services from the rollout journal. No request is sent if the journal lists no outages.
 
-        ``is_online`` must contain all nodes of the environment. Outages recorded for any other node are discarded.
+        ``is_online`` must contain all nodes of the environment. A node that is missing from it is treated as removed,
+        and its outages are deleted from the journal.
         """
         entry = journal.load()
         down = {node_id: items for node_id, items in entry.stopped_services.items() if node_id in is_online}
@@ -307,9 +311,9 @@ class HealthMonitor:
     def find_crashed(self, marks: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str] | NodeError]:
         """Return the daemons that have crashed since Fuel started a deployment outside a rollout (U42).
 
-        ``marks`` contains a process identifier for each daemon, by node ID and daemon name. The identifiers were
-        recorded before the deployment. A daemon that still has the same process passes the check immediately. The
-        result has the same format as for ``find_stopped``.
+        ``marks`` identifies each daemon's process before the deployment, by node ID and daemon name. If the same
+        process is still running, the daemon has not crashed. All other daemons are observed with ``find_stopped``,
+        which also defines the result format.
         """
         self._record(marks)
         errors: dict[str, frozenset[str] | NodeError] = {}

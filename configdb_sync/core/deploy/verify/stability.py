@@ -78,8 +78,9 @@ class _Track:
 class HealthHistory:
     """The health samples of one node. Times are in seconds on a monotonic clock.
 
-    Taking a sample takes time, and the exact moment of the observation is unknown. The duration of a state is therefore
-    measured from the end of the first sample that showed it to the start of the latest sample.
+    Taking a sample takes time, and the exact moment of the observation is unknown. To avoid overestimating how long a
+    service has been up or down, only the time between two samples is counted: from the end of the earlier request to
+    the start of the later request.
 
     Attributes:
         latest: The most recent sample received from the node.
@@ -121,7 +122,8 @@ class HealthHistory:
     def error(self) -> NodeError | None:
         """The error that prevents evaluating the node, or None.
 
-        A node cannot be evaluated if it missed the last sample, or missed so many that too few samples remain.
+        The last request error is returned in two cases: the node did not respond to the latest request, or its
+        responses cover less than ``SETTLE_SECONDS``, which is too short to show that a service is stable.
         """
         is_too_short = self._first_at is None or self._last_at < self._first_at + SETTLE_SECONDS
         return self._last_error if self.is_silent or is_too_short else None
@@ -166,16 +168,22 @@ class HealthHistory:
         return frozenset(item for item in daemons if len(self._tracks[item].marks) > 1)
 
     def list_unhealthy(self, items: frozenset[str], *, is_starting: bool = False) -> frozenset[str]:
-        """Return the given items that are down or have restarted. An item that merely started recently is not included.
+        """Return the given health items that are down, or that have restarted and are not stable yet.
 
-        Dependent items, such as a daemon's RabbitMQ connection, are briefly down after every restart. They are ignored
-        if ``is_starting`` is true.
+        A daemon's first start does not count as a restart.
+
+        Pass ``is_starting=True`` to consider only the daemons themselves. Other items, such as a daemon's RabbitMQ
+        connection, are always down for a moment while the daemon starts.
         """
         missing = items.difference(self.latest.healthy)
         return self.list_restarted(items).union(filter(is_daemon, missing) if is_starting else missing)
 
     def list_failed(self, items: frozenset[str]) -> frozenset[str]:
-        """Return all unhealthy ``items`` if at least one has clearly failed. Otherwise return an empty set."""
+        """Return the unhealthy ``items`` once it is clear that the health check has failed.
+
+        The check has failed if any item remains stopped, keeps crashing or keeps reporting an error. Until then, the
+        result is empty, because an unhealthy item may still be starting.
+        """
         pending = items - self.stable
         programs = {get_program(item) for item in pending if self._has_stopped(item) or self._is_crash_looping(item)}
         if not programs and not any(self._has_steady_error(item, pending) for item in pending):

@@ -94,9 +94,11 @@ def find_likely_causes(changes: Mapping[str, UnverifiedChange], down: Mapping[st
     ``changes`` contains the changes that Fuel deployed outside a rollout, and ``down`` contains the daemons that are
     down. Both are keyed by node ID.
 
-    A key is *new* if no health check has passed since the node received it. If any new key could have caused the
-    outage, all new keys are returned. Older keys are considered only if no new key could be the cause. This prevents a
-    single typo from blocking options that were already working.
+    New keys are suspected first, so that a typo does not block options that were already working. A key is *new* if no
+    health check has passed since the node received it.
+
+    - If a new key can affect a daemon that is down, all new keys are returned.
+    - Otherwise, the older keys that can affect the daemon are returned.
     """
     suspects = {
         key
@@ -143,8 +145,10 @@ class UnverifiedChangeChecker:
     def record_outages(self, changes: Mapping[str, UnverifiedChange]) -> dict[str, frozenset[str]]:
         """Check the daemons that unverified changes may affect, and record any outages in the rollout journal.
 
-        Only healthy nodes are marked as checked. A newly installed node has no earlier state to compare with. On such a
-        node, a daemon is checked only if the same daemon went down on another node.
+        Nodes that pass are marked as checked.
+
+        If a daemon went down, the newly installed nodes are checked for the same outage. They cannot be checked
+        independently, because there is no record of which daemons should be running on them.
 
         Returns:
             The daemons that are crashing or have stopped, by node ID.

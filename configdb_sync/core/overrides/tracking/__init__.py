@@ -29,8 +29,8 @@ never by timestamps.
 
 A deployed key returns to the synced state in these cases:
 
-- A sync has to write the override to a file again. The routine rewrite just before a deployment's stages is exempt,
-  unless an earlier deployment rewrote the files without running the stages.
+- Tasks may have read a file while the override was missing from it, for example because Fuel rewrote the file in a
+  deployment that skipped the stages. (In a normal deployment, the stages restore the override in time.)
 - The node is reinstalled.
 - The service option is reset by a task or edited manually.
 - The state database is restored from a backup that is older than Fuel's last deployment.

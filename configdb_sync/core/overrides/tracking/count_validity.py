@@ -58,7 +58,8 @@ class CountValidity:
     def advance(self, run_id: str) -> None:
         """Mark the stored key states as up to date after the operation ``run_id`` has written to ConfigDB.
 
-        This method does nothing if anyone else has also written to ConfigDB.
+        If anyone else has also written to ConfigDB, the states do not reflect that write. They then remain marked as
+        outdated, and are recomputed when they are next needed.
         """
         marker = self._load()
         revision = self.client.get_revision(self.store.environment_id, run_id, since=marker.revision.last_write)

@@ -122,10 +122,10 @@ class FuelHistory:
 
 
 def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | None) -> int:
-    """Return the ID of the first transaction that can deploy the values from a sync that has just finished.
+    """Return the ID of the first Fuel transaction that can deploy the values from a sync that has just finished.
 
-    This is normally the next transaction. For the ``pre`` stage it is the running transaction, because ``pre`` is the
-    only stage that runs before the ``globals`` task.
+    A transaction can deploy only values that were synced before its ``globals`` task ran. The ``pre`` stage runs before
+    that task, so its result is the running transaction. For any other sync, the result is the next transaction.
     """
     running_id = find_running_id(transactions) if stage is Stage.PRE else 0
     return running_id or get_next_id(transactions)

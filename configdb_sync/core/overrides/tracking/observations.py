@@ -83,7 +83,8 @@ class KeyTracker(Protocol):
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:
     """Combine the digests of a node's overridden keys into one hash.
 
-    A sync may skip a node only if the digests in the deployment tracker produce the hash that the sync expects.
+    A sync saves this hash, and the next sync compares it with the hash of the deployment tracker's digests. If the two
+    differ, the node is not skipped as unchanged, so that the sync can update the tracker.
     """
     return hash_value([[*key, digest] for key, digest in sorted(digests.items())])
 

@@ -65,8 +65,10 @@ def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
 def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:
     """Return digests of the values that a node's files contain for the overridden keys.
 
-    A removed override is included until its value is gone from the files. A data source that is in neither ``files``
-    nor ``unread_sources`` is assumed to have no file.
+    A removed override is included until its value is gone from the files.
+
+    ``files`` contains the file contents by data source, and ``unread_sources`` lists the data sources whose files were
+    not read. All other files are assumed not to exist.
     """
     overridden = {(key, source) for key, sources in rendering.targets.items() for source in sources}
     digests = set()

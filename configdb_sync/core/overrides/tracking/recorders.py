@@ -47,8 +47,11 @@ def log_tracking_errors() -> Iterator[None]:
 class ChangedNode(NamedTuple):
     """The state of a node's keys after an override change.
 
-    ``is_tracked`` is true if the deployment tracker's data still matches the node's overrides. The ``pending`` keys are
-    ignored in this comparison.
+    Attributes:
+        pending: The keys that need a sync.
+        inputs: The digests that are used to find equivalent nodes.
+        is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
+            If it has not, the stored key states must be recomputed.
     """
 
     pending: frozenset[KeyPath]
@@ -111,8 +114,9 @@ class SyncTracker:
 
     Errors are only logged, because the next sync will find the same differences again.
 
-    The ``nailgun`` client should already be authenticated and should retry failed requests. If Nailgun does not respond
-    during the sync, the synced keys will not be marked as deployed when the running deployment finishes.
+    The ``nailgun`` client is used to find out which Fuel deployment can deploy the synced keys. If that query fails,
+    only a later deployment can mark them as deployed, not the one that is running. The client should therefore already
+    be authenticated and should retry failed requests.
     """
 
     tracker: DeploymentTracker

@@ -44,12 +44,11 @@ class StageRuns:
     def list_absent(self, deployment_id: int) -> list[Stage]:
         """Return the stages that are known not to have run in a deployment.
 
-        A missing record does not always prove that a stage did not run, because old records are deleted and stages may
-        run on another master. The result is therefore empty unless this master still has a record from an earlier
-        deployment.
+        The result is empty if this master has no record of any earlier deployment. Missing records then prove nothing,
+        because they might have been deleted, or the stages might run on another master.
 
-        A stage that could not query Nailgun is recorded without a deployment ID. It is assumed to have run in this
-        deployment if the order of the records makes that possible.
+        A stage that could not query Nailgun is recorded without a deployment ID. It is attributed to this deployment if
+        its record comes after those of earlier deployments and before those of later deployments.
         """
         earlier = [index for index, (_, run_id) in enumerate(self.runs) if run_id and run_id < deployment_id]
         if not earlier:

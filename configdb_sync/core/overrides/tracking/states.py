@@ -65,9 +65,11 @@ class DeploymentState(StrEnum):
 class OriginalLines(StrEnum):
     """Whether a service option's original lines are preserved, or were restored by a rollback (U38).
 
-    The original lines are the option's lines in the configuration file before it was first overridden. Tracking starts
-    at the key's first sync. It stops when a rollout has successfully written the option to the file, or when Fuel runs
-    a task on the node.
+    The original lines are the option's lines in the configuration file before it was first overridden. They are tracked
+    from the key's first sync until one of these events:
+
+    - A rollout successfully writes the option, which replaces the lines.
+    - Fuel runs a task on the node, which might replace them.
     """
 
     PRESERVED = "preserved"
@@ -146,8 +148,8 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     def is_listed(self) -> bool:
         """Whether the key is shown in listings.
 
-        A removed override is hidden until Nailgun has been queried. Without Nailgun, the removal could never be marked
-        as deployed and would be listed forever.
+        An active override is always shown. A removed override is shown only after Nailgun's history has been read for
+        it. Otherwise, if Nailgun is not configured, the removal would be listed as undeployed forever.
         """
         return not self.is_removed or self.since is not None
 
@@ -274,12 +276,14 @@ def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
 
 
 class InputDigest(NamedTuple):
-    """A digest of the data that a key's overrides depend on. See ``equivalent_nodes``.
+    """A digest of the data that a key's overrides depend on, used to find nodes with the same override states.
 
-    If ``key`` is empty, the digest covers the node data that is common to all keys.
+    See ``equivalent_nodes``.
 
-    ``may_equal_fuel`` is true if the digest alone does not determine the override's state. The state then also depends
-    on whether the base value comes from Fuel or from a manual edit (U36).
+    Attributes:
+        key: The overridden key. If it is empty, the digest covers the node data that is common to all keys.
+        may_equal_fuel: Whether the override might only repeat the value from Fuel. Nodes with the same digest can then
+            still differ, because the digest does not show whether the base value came from Fuel or a manual edit (U36).
     """
 
     key: KeyPath
@@ -341,8 +345,8 @@ class TrackedNode(msgspec.Struct, frozen=True):
     def first_unwatched_id(self) -> int | None:
         """The ID of the first Fuel transaction that may have changed the node's files since the last sync.
 
-        This is normally ``unwatched_id``. If the last sync ran without Nailgun or under an earlier release, that field
-        is not set, and the ID is estimated.
+        This is normally ``unwatched_id``. That field can be unset if the sync could not query Nailgun, or was run by an
+        older configdb-sync release. The lowest ``since`` of the node's keys is then used as an estimate.
         """
         return self.unwatched_id or min((entry.since for entry in self.keys if entry.since), default=None)
 

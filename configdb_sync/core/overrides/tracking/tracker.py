@@ -126,9 +126,10 @@ class DeploymentTracker:
         self._update_if_changed(inputs, update)
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
-        """Store which keys are pending, and which keys were synced without this master recording the sync.
+        """Store which keys are pending, and which keys are in the nodes' files although this master recorded no sync.
 
-        ``states`` must include all such keys in the environment, because it replaces the stored data.
+        ``states`` must cover the whole environment, because both lists are replaced for every node. ``missing_ids``
+        lists the nodes that the last full sync did not find.
         """
         states_by_node = defaultdict(list)
         for entry in states:
@@ -171,7 +172,11 @@ class DeploymentTracker:
         self._update_nodes({*by_node, *unchanged_ids}, add_sync)
 
     def select_covered(self, changes: BatchKeys, transaction_id: int) -> BatchKeys:
-        """Return a batch's keys, excluding any keys that were synced again after the batch's transaction started."""
+        """Return the keys of a batch that the batch's Fuel transaction can have deployed.
+
+        A key that was synced again after the transaction started is excluded, because the tasks might have read its old
+        value.
+        """
         tracked, covered = self.list_keys(), {}
         for node_id, keys in changes.items():
             late_paths = {entry.key for entry in tracked.get(node_id, ()) if (entry.since or 0) > transaction_id}
@@ -194,7 +199,11 @@ class DeploymentTracker:
         )
 
     def record_options(self, changes: BatchKeys, unread: Mapping[str, Collection[str]]) -> None:
-        """Record that a batch's options were verified in the files of healthy nodes. See ``record_batch``."""
+        """Mark a batch's service options as deployed, after the nodes' files and health have been checked.
+
+        ``unread`` lists, by node ID, the resource types (such as ``nova_config``) whose new values a service has not
+        read yet. Options of these types remain undeployed.
+        """
         self._update(
             changes, lambda node_id, keys: transitions.apply_options(keys, changes[node_id], unread.get(node_id, ()))
         )
@@ -211,9 +220,10 @@ class DeploymentTracker:
         self._update(changes, lambda node_id, keys: transitions.mark_options_written(keys, changes[node_id]))
 
     def record_lines(self, changes: BatchKeys, location: OriginalLines) -> None:
-        """Record whether the original configuration lines of a batch's options are preserved or restored.
+        """Record whether the original lines of a batch's options are still available, or were restored by a rollback.
 
-        Keys whose original lines are not being tracked are left unchanged. See ``OriginalLines``.
+        The original lines are an option's lines in the configuration file before it was first overridden. A key is
+        skipped if Fuel or an earlier rollout might already have replaced them. See ``OriginalLines``.
         """
         self._update(changes, lambda node_id, keys: transitions.move_original_lines(keys, changes[node_id], location))
 
@@ -249,7 +259,11 @@ class DeploymentTracker:
         )
 
     def mark_unknown(self) -> None:
-        """Mark all undeployed keys as unknown after a failed refresh, because Fuel may have deployed them."""
+        """Set the deployment state of all undeployed keys to unknown.
+
+        Call this method if Nailgun's history could not be read, because Fuel might have deployed the keys in the
+        meantime.
+        """
         self._update(
             self.list_keys(),
             lambda _, keys: tuple(

@@ -69,7 +69,13 @@ class NodeHistory(NamedTuple):
 
 
 def depends_on_tasks(entry: KeyDeployment) -> bool:
-    """Return whether a key's tracked state can be affected by individual tasks, not only by complete deployments."""
+    """Return whether a single Fuel task, even outside a complete deployment, can change a key's tracking data.
+
+    This is true in two cases:
+
+    - The key tracks a service option's original lines in a configuration file, which any task might rewrite.
+    - The key is waiting for the tasks that restart the Neutron agents.
+    """
     return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks)
 
 
@@ -149,7 +155,10 @@ def apply_readiness(keys: NodeKeys, *, is_ready: bool) -> NodeKeys:
 
 
 def awaits_readiness(entry: KeyDeployment) -> bool:
-    """Return whether a key can be marked as deployed as soon as Fuel reports the node as ready."""
+    """Return whether a key is not marked as deployed yet, but its override only repeats the value from Fuel.
+
+    The key needs no deployment, so it is marked as deployed as soon as Fuel reports the node as ready.
+    """
     return entry.repeats_fuel and entry.state.is_outstanding
 
 
@@ -219,7 +228,8 @@ def mark_options_written(keys: NodeKeys, changes: Collection[KeyChange]) -> Node
 def move_original_lines(keys: NodeKeys, changes: Collection[KeyChange], location: OriginalLines) -> NodeKeys:
     """Return a node's keys with ``original_lines`` set to ``location`` for the keys in ``changes``.
 
-    Keys whose original lines are not being tracked are left unchanged.
+    A key whose ``original_lines`` is None is skipped, because Fuel or a rollout might already have replaced the
+    option's original lines in the configuration file.
     """
     paths = {change.path for change in changes}
     return tuple(

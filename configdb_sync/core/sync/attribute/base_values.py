@@ -53,9 +53,10 @@ class SourceDocument:
 
     @property
     def matches_record(self) -> bool:
-        """Whether the file is unchanged since the last sync.
+        """Whether the file is unchanged since the last sync, according to its sync record.
 
-        Always false if the sync record had to be reconstructed.
+        False if the original record was lost. A reconstructed record is based on the current file, so it cannot show
+        whether the file has changed.
         """
         record = self.record
         return record is not None and bool(record.values_digest) and self.file_digest in record.file_digests
@@ -64,15 +65,18 @@ class SourceDocument:
     def is_rewritten(self) -> bool:
         """Whether another program has rewritten the whole file since the last sync.
 
-        This is assumed if the file has changed and lacks the marker comment, in which a sync lists the overridden keys.
+        A sync lists the overridden keys in a comment in the file. The comment survives a manual edit, but is lost when
+        a program regenerates the file. A changed file without the comment is therefore treated as rewritten.
         """
         return not self.matches_record and (self.document is None or self.document.marker is None)
 
     def lacks_override(self, leaf: OverriddenLeaf) -> bool:
         """Return whether an override is listed in the sync record but missing from the file.
 
-        The check uses the file's marker comment, which lists the overridden keys. An override can be missing after a
-        failed or interrupted write, because the sync record then covers both the old and the new version of the file.
+        Before a sync writes a file, it saves a record with the overrides of both the old and the new version. If the
+        write fails or is interrupted, the record can therefore list overrides that the file does not contain. They are
+        detected by comparing the record with the file's marker comment, which lists the keys that are actually
+        overridden.
         """
         is_unconfirmed = self.record is not None and len(self.record.file_digests) > 1
         is_unmarked = bool(self.marker.keys) and not any(is_overlapping(leaf.path, key) for key in self.marker.keys)

@@ -38,11 +38,11 @@ from configdb_sync.errors import AmbiguousError
 def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeValues]:
     """Return the node's base values by data source, omitting documents that fail to load or must be skipped.
 
-    The base files, such as ``astute.yaml``, are processed first, because tasks generate the other files from them
-    (U36).
+    The files that Fuel uploads, such as ``astute.yaml``, are processed first. Tasks generate the other files from them,
+    so their contents help to determine who wrote each value in the other files (U36).
 
     Raises:
-        AmbiguousError: ConfigDB has lost the node's data (R8).
+        AmbiguousError: The node's files contain overrides, but ConfigDB has no data for the node (R8).
     """
     context = node.context
     base_paths = {name: path for name, path in paths.items() if path in node.base_documents}

@@ -52,9 +52,12 @@ def attach_record(
 ) -> SourceDocument:
     """Return a copy of the document with the applicable sync record attached.
 
-    Normally, the record from ``records.local`` is used. That record may be outdated if it was restored from a backup or
-    if a newer record exists. In that case, a stored record is used only if it matches the file exactly. If no record
-    matches, the record is reconstructed.
+    The first available record in this list is used:
+
+    1. A newer record from a sync of another environment or source location, if it matches the file exactly.
+    2. The usual record, from ``records.local``. If it was restored from a backup or superseded by a newer record, it
+       might be outdated, so it must also match the file exactly.
+    3. A record that is reconstructed from the file and ConfigDB.
 
     ``is_stage`` is true if the sync is part of a Fuel deployment. Raises ``ConfigDBError`` if a request fails.
     """
@@ -277,12 +280,14 @@ def has_lost_base_values(source: SourceDocument, remote: RemoteNode) -> bool:
 
 
 def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, masker: Masker) -> NodeValues:
-    """Return the base values of a file whose overrides are unknown to both the sync records and ConfigDB.
+    """Return new base values for a file that contains overrides, after the original base values have been lost.
 
-    With ``--accept-node``, the file's current values become the base values. With ``node restore`` or
-    ``--accept-configdb``, the overrides are replaced with Fuel's values.
+    Neither the sync records nor ConfigDB have the original values, so the user must choose a replacement:
 
-    Raises ``AmbiguousError`` if the user has not made such a choice, or if a required value from Fuel is unavailable.
+    - With ``--accept-node``, the file's current values become the base values. This makes the overrides permanent.
+    - With ``node restore`` or ``--accept-configdb``, the overrides are replaced with Fuel's values.
+
+    Raises ``AmbiguousError`` if the user chose neither, or if a required value from Fuel is unavailable.
     """
     file_values, marker = source.file_values, source.marker
     if options.accept is Accept.NODE:
@@ -317,9 +322,11 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
 def check_node_is_stored(remote: RemoteNode, node_id: str, environment_id: int) -> None:
     """Raise ``AmbiguousError`` if ConfigDB has no data for a node. Call this if the node's files contain overrides.
 
-    Missing data does not prove that the overrides were removed: the database may have been emptied, or its address
-    mistyped. A node still passes this check after a tenant is purged. The purge removes the node's values from
-    ConfigDB, but keeps its override metadata (the ledger).
+    Without this check, an emptied database or a mistyped ConfigDB address would make the sync remove all overrides from
+    the node.
+
+    Purging a tenant does not cause the error, because ConfigDB keeps the node's override metadata (the ledger) after a
+    purge.
     """
     if not remote.has_values and remote.ledger == Ledger():
         raise AmbiguousError(

@@ -131,7 +131,10 @@ class _Baseline:
 
 
 def is_changed_externally(stored_digest: str, node_digest: str, record: Record) -> bool:
-    """Return whether the values in ConfigDB match neither the last upload nor the node's current values."""
+    """Return whether another client has changed the node's values in ConfigDB.
+
+    This is assumed if the stored values match neither the last upload nor the node's current values.
+    """
     return bool(record.values_digest) and stored_digest not in {record.values_digest, node_digest, EMPTY_DIGEST}
 
 
@@ -299,13 +302,14 @@ def _discard_edits_of_equal_overrides(
 
 
 def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
-    """Return whether a file's contents should be attributed to the running deployment.
+    """Return whether a file was written by the running Fuel deployment, rather than edited manually.
 
-    Normally this is true if a stage finds that the whole file was rewritten while Nailgun is deploying the node.
+    Normally, the result is true if all of the following hold:
 
-    The result also depends on which files the deployment can have written so far. Fuel uploads the base files, such as
-    ``astute.yaml``, before the ``pre`` stage. It generates ``globals.yaml`` before ``main``, and runs all other tasks
-    before ``post``.
+    - The sync runs as a deployment stage, and Nailgun is deploying the node.
+    - The whole file has been rewritten since the last sync.
+    - The deployment has reached the point at which it writes this file. Fuel uploads files such as ``astute.yaml``
+      before the ``pre`` stage, generates ``globals.yaml`` before ``main``, and runs all other tasks before ``post``.
     """
     if stage is Stage.MAIN and source.matches_record and is_globals_due(source):
         # An earlier deployment wrote the file but failed before this stage. A sync then mistook the change for an edit.
@@ -325,7 +329,11 @@ def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> boo
 
 
 def is_globals_due(source: SourceDocument) -> bool:
-    """Return whether the file is ``globals.yaml`` and Fuel has changed its inputs since the last ``main`` stage."""
+    """Return whether the file is ``globals.yaml`` and Fuel is expected to regenerate it.
+
+    Fuel computes ``globals.yaml`` from files such as ``astute.yaml``, before the ``main`` stage of a deployment. A new
+    version is expected if Fuel has changed those input files since the last ``main`` stage.
+    """
     if source.data_source != GLOBALS or source.record is None or source.file is None:
         return False
     return source.record.awaits_regeneration or source.evidence.has_new_inputs

@@ -110,7 +110,9 @@ class Evidence:
     def is_fuel_value(self, path: KeyPath, value: JsonOrAbsent) -> bool:
         """Return whether Fuel is known to have ``value`` at ``path``.
 
-        If ``value`` is ``ABSENT``, the result can be true only if Fuel's data comes from Nailgun.
+        Pass ``ABSENT`` to ask whether Fuel omits the key. Only Nailgun's data can confirm an omission, and it covers
+        only the files that Fuel uploads. For a generated file, such as ``globals.yaml``, ``ABSENT`` therefore always
+        gives False.
         """
         is_known = value is not ABSENT or (self.is_base_file and bool(self.load_fuel_values()))
         return is_known and is_json_equal(self.get_fuel_value(path), value)

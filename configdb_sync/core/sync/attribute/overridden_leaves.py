@@ -1,8 +1,11 @@
 """Split overridden blocks into individual values (*leaves*), so that a file's base values can be recovered (U18).
 
-ConfigDB merges whole top-level keys, so the sync record stores only the top-level keys that are overridden. For each
-such key, it stores the base value and the value that the last sync left in the file. Until a write is confirmed, it
-stores both the old and the new file value. For all other keys, the file is authoritative.
+ConfigDB overrides whole blocks. If ``rabbit.user`` is overridden, the sync record therefore stores the whole ``rabbit``
+block twice: without overrides, and as the last sync wrote it. This module compares the two versions to find out that
+only ``user`` was overridden.
+
+Until a write is confirmed, the record also keeps the previously written block, because the file could contain either
+version. Blocks without overrides are not recorded, because their base values can be read from the file.
 """
 
 from __future__ import annotations

@@ -1,9 +1,11 @@
 """Erase secrets from the sync records when a tenant and its data sources are purged (T5).
 
 The records cannot simply be deleted, because the next sync needs them to remove the tenant's overrides from the nodes.
-Instead, they are reduced to the overridden keys, without any secrets. If an override replaced one of Fuel's secrets,
-that original secret is erased too, and a sync can no longer restore it. The override's value then remains in the file
-until Fuel rewrites the file.
+Instead, they are reduced to the overridden keys, without any secrets.
+
+As a result, a sync can no longer revert an overridden secret. For example, if the tenant overrode a password, Fuel's
+original password is erased from the record. The tenant's password then remains in the node's file until Fuel rewrites
+the file.
 """
 
 from __future__ import annotations

@@ -50,9 +50,9 @@ class ExistingNodes:
 
     Attributes:
         source: The directory that the node list was read from, or None if the list came from Nailgun.
-        is_partial: Whether the list may be incomplete, because the directory was taken from the last sync rather than
-            specified by the user. An unlisted node is then treated as removed only if it was never synced from another
-            directory.
+        is_partial: True if the user did not specify a directory, so the directory of the last sync was used. It might
+            contain only some of the nodes. A missing node that was ever synced from another directory might still exist
+            there, so it is not treated as removed.
     """
 
     nodes: Sequence[Node]
@@ -87,9 +87,12 @@ class StaleDocument:
 class RemovedNode:
     """A node that no longer exists, and its leftover data.
 
-    ``node.levels`` is empty if ConfigDB has no documents for the node. ``sources`` and ``other_sources`` are the
-    locations that the node was synced from. Sync records from ``sources`` are deleted with the node. Records from
-    ``other_sources`` are kept, because those locations were not checked.
+    Attributes:
+        node: The node. Its ``levels`` attribute is empty if ConfigDB has no documents for it.
+        sources: The locations, such as directories, that the node was synced from and is now known to be missing from.
+            The sync records for these locations are deleted with the node.
+        other_sources: The other locations that the node was synced from. They were not checked and might still contain
+            the node, so their sync records are kept.
     """
 
     node: Node
@@ -204,10 +207,11 @@ class RemovedNodeCleaner:
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
     def select_forgotten_ids(self, result: ForgetResult, node_names: Sequence[str]) -> set[str]:
-        """Return the IDs of the removed nodes whose data has been deleted, given the result of ``forget``.
+        """Return the IDs of the removed nodes whose data has been deleted.
 
-        If ``node_names`` is empty, the result also includes nodes that were forgotten earlier but still have sync
-        records. It never includes an existing node.
+        Pass the result of ``forget``, and the ``node_names`` that it was called with. An empty ``node_names`` means all
+        removed nodes. The IDs then also include nodes that an earlier call deleted, and of which only sync records
+        remain.
         """
         forgotten_ids = set(result.forgotten_ids or ())
         if not node_names:

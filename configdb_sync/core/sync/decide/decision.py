@@ -59,7 +59,8 @@ class Decision:
     def ambiguous_keys(self) -> tuple[str, ...]:
         """The top-level keys that will still contain an ambiguous value after the sync.
 
-        A value is ambiguous if the file's marker comment lists it as overridden, but no sync record confirms this.
+        A value is ambiguous if the file's marker comment lists its key as overridden, but the value matches neither a
+        reliable sync record nor a current override. It could be an old override or a manual edit.
         """
         return tuple(dict.fromkeys(path[0] for path in _list_remaining_ambiguities(self.node_values, self.target)))
 
@@ -229,8 +230,8 @@ def _find_overridden_keys(
 def get_keys_overridden_after_write(decision: Decision) -> dict[str, OverriddenKey]:
     """Return the overridden keys to save in the sync record after the file was written successfully.
 
-    Until then, the record contains both the old and the new file value of each key. The result keeps only the new
-    value, and omits keys that are back at their base value.
+    The record that is saved before the write contains both the old and the new value of each key, in case the write
+    fails. The result keeps only the new value, and omits keys that are back at their base value.
     """
     overridden = {}
     for key, overridden_key in decision.overridden.items():

@@ -34,10 +34,12 @@ def find_excessive_loss(before: Document, after: Document, max_share: float) -> 
 
 
 def check_safety(node: OpenNode, decision: Decision, change: DocumentChange) -> None:
-    """Raise ``UnsafeError`` if an unapproved change removes too many keys.
+    """Withhold a change that removes too many keys from ConfigDB's values or from the node's file.
 
-    Before the error is raised, the change is added to the plan as withheld. Both the upload and the file write are
-    checked. Keys that were added to the file by an override are ignored.
+    The change is added to the plan as withheld, and ``UnsafeError`` is raised. A change that the operator has approved
+    passes the check.
+
+    Keys that only an override added to the file are not counted, so that the override can be removed without approval.
     """
     source, max_share = decision.source, node.options.unsafe_share
     if source.document is None or _can_withhold_upload_alone(node, source):
@@ -77,9 +79,14 @@ def _can_withhold_upload_alone(node: OpenNode, source: SourceDocument) -> bool:
 def withhold_shrunken_uploads(
     node: OpenNode, inventory_node: Node, documents: Mapping[str, NodeValues]
 ) -> dict[str, NodeValues]:
-    """Withhold the upload of generated files that have lost too many keys, unless the change is approved.
+    """Withhold the upload of generated files, such as ``globals.yaml``, that have lost too many keys.
 
-    Withheld changes are added to the plan. Return the values to store for each affected data source.
+    Each withheld upload is added to the plan for the operator to approve. The file still receives its overrides.
+
+    Returns:
+        Replacements for the entries of ``documents`` that have lost too many keys. If the operator has approved the
+            upload, the replacement contains the file's values. Otherwise, it keeps ConfigDB's old values for all blocks
+            that are not overridden.
     """
     context, plan, remote = node.context, node.plan, node.remote
     if plan.uses_hiera_backend and node.options.stage is not None:

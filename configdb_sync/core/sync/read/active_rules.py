@@ -62,14 +62,16 @@ class RunRules:
     def rerender_if_rules_changed(
         self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]
     ) -> None:
-        """Render a node's overrides again if the rules have changed since ``revision``, which this sync used.
+        """Render and store a node's overrides again if another client has changed the rules during this sync.
 
-        The client that changed the rules may not have updated this node. For example, a client that renews an expired
-        rule has nothing to update if ConfigDB still contains the override from that rule. This sync may then remove the
-        override, because it loaded the rule before the renewal.
+        ``revision`` is the revision of the rules that this sync used. This method repairs races such as the following:
 
-        If the new overrides differ, the sync's later check of the effective data fails, which prevents an outdated file
-        from being written.
+        1. This sync loads a rule that has expired.
+        2. Another client renews the rule. The rule's override is still in ConfigDB, so the client does not write it.
+        3. This sync removes the override, although the rule is active again.
+
+        If the repair changes the overrides, the effective data no longer matches the sync's plan. The sync then reports
+        an error instead of writing an outdated file.
         """
         with self._lock:
             self._reload_rules(storage)

@@ -21,10 +21,16 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 def rebuild_broken_files(
     context: RunContext, snapshot: NodeSnapshot, paths: Mapping[str, str], *, may_be_empty: bool = True
 ) -> NodeSnapshot:
-    """Return a copy of the snapshot in which broken files are replaced with their last synced versions.
+    """Return a copy of the snapshot in which unparsable files are replaced with their last synced versions.
 
-    This has an effect only during a restore. ``paths`` maps data sources to the files to check. A file without a
-    reliable stored version is left unchanged, and causes a parse error later.
+    Only ``node restore`` rebuilds files. For any other sync, the snapshot is returned unchanged.
+
+    A file is rebuilt from its sync record and its values in ConfigDB. If either is missing or might be outdated, the
+    file remains broken, and the sync later reports the parse error.
+
+    Args:
+        paths: The files to check, by data source.
+        may_be_empty: If false, a file without any keys is rebuilt too.
 
     Raises ``ConfigDBError`` or ``StateError`` if the stored data cannot be read.
     """

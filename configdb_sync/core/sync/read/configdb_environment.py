@@ -160,9 +160,10 @@ class RemoteEnvironment:
         self._recorded_levels = levels
 
     def store_secret_fields(self) -> None:
-        """Store the names of the fields that Nailgun reports as secret.
+        """Store in ConfigDB the names of the fields that Nailgun reports as secret.
 
-        Call this before uploading their values. Raises ``ConfigDBError``.
+        Other commands use the names to mask the fields' values, so call this before uploading the values. Raises
+        ``ConfigDBError``.
         """
         fields = self._unstored_secret_fields - read_secret_fields(self._root_bookkeeping)
         if fields and self._bookkeeping_id is not None:
@@ -256,14 +257,14 @@ class RemoteEnvironment:
         return self._environment is not None
 
     def has_levels(self, levels: LevelPath) -> bool:
-        """Return whether the environment's hierarchy is deep enough for these levels."""
+        """Return whether the environment exists in ConfigDB and has at least as many levels as the given path."""
         return self._environment is not None and len(levels) <= len(self._environment.levels)
 
     def may_have_documents(self, levels: LevelPath) -> bool:
-        """Return whether documents may exist at the given level path.
+        """Return whether ConfigDB might have documents at a level path. If not, the caller can skip reading them.
 
-        An environment that this sync has just created is assumed to be empty. Concurrent writes by other clients are
-        detected later, when the effective data is verified (U20).
+        An environment that this sync has just created is assumed to be empty. If another client has already written to
+        it, the sync detects the write when it verifies the effective data (U20).
         """
         return self.has_levels(levels) and not self._is_newly_created
 
@@ -323,9 +324,10 @@ class RemoteEnvironment:
         return EnvironmentChange(self._was_missing and self.exists, self._format_home_component_name(), created_sources)
 
     def create_missing(self, data_sources: Collection[str]) -> None:
-        """Create the environment and the tenant's data sources if they are missing. Raises ``ConfigDBError``.
+        """Create the environment and the given data sources if they are missing. Raises ``ConfigDBError``.
 
-        If the server cannot add a data source, the error is not raised until ``check_created`` is called.
+        If the server cannot add a data source, the error is saved so that the other data sources can still be synced.
+        ``check_created`` raises the saved error when the sync tries to upload to the missing data source.
         """
         with self._lock:
             missing_sources = [
@@ -428,7 +430,11 @@ class RemoteEnvironment:
             self._bookkeeping_unsupported = True
 
     def omit_shared_bookkeeping_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
-        """Return a level's ETags, ignoring the environment-wide metadata, which changes whenever a node is added."""
+        """Return a level's ETags without those that depend on configdb-sync's environment-wide metadata.
+
+        A sync uses the ETags to skip unchanged nodes. The metadata changes whenever a node is added, so including it
+        would make all other nodes appear changed.
+        """
         if self._bookkeeping_id is None or self._bookkeeping_id not in etags:
             return etags
         bookkeeping_etags = etags[self._bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)

@@ -40,11 +40,13 @@ class RemoteNode:
     def compute_fingerprint_state(
         self, files_digest: str, changed_etags: Mapping[int, Etags] | None = None
     ) -> str | None:
-        """Return the digest that later syncs use to detect changes, or None if reliable ETags are not available.
+        """Return a digest of the node's files and ETags. Later syncs skip the node while the digest is unchanged.
 
-        The digest combines the ETags read at the start of the sync with ``changed_etags``. That argument maps resource
-        definition IDs to the new ETags of the documents that this sync has written. The ETags are deliberately not
-        fetched again, because a concurrent write by another client would then appear to be synced already.
+        ``changed_etags`` contains the new ETags of the documents that this sync has written, by resource definition ID.
+        For all other documents, the ETags from the start of the sync are used. Fetching them again could pick up
+        another client's write, which later syncs would then mistake for an already synced change.
+
+        Returns None if reliable ETags are not available.
         """
         if self._etags is None and not changed_etags:
             return None
@@ -58,11 +60,15 @@ class RemoteNode:
         )
 
     def infer_digests_from_effective(self, data_source: str, synced_digest: str | None) -> None:
-        """On a server without ETags, try to infer a data source's digests from its effective data, with one request.
+        """On a server without ETags, try to avoid fetching a data source's values and overrides separately.
 
-        If the effective data is empty, nothing is stored at any level. If its digest equals ``synced_digest`` (that of
-        the last upload), the values are unchanged and have no overrides. Otherwise the documents are fetched later as
-        usual.
+        One request fetches the effective data, which gives the digests of both documents in two cases:
+
+        - The effective data is empty. The values and overrides are then empty too.
+        - Its digest equals ``synced_digest``, the digest of the last upload. The values are then treated as unchanged,
+          and the overrides as empty.
+
+        In any other case, both documents are fetched later as usual.
         """
         definition_id = self._remote.get_definition_id(data_source)
         if definition_id is None or not self._may_have_documents or self._etags is not None:
@@ -145,11 +151,11 @@ class RemoteNode:
         return None if etags is None else etags.values
 
     def store_hierarchy(self, hierarchy: Json) -> None:
-        """Store the node's Hiera hierarchy for use in lookups, if it has changed. Pass None to keep the stored value.
+        """Store the node's Hiera hierarchy in ConfigDB for use in lookups. Pass None to keep the stored hierarchy.
 
-        Releases before 0.1.2 also stored digests of the sync records in this document. This method removes those
-        digests, because they are no longer kept up to date. After a downgrade, an older release would otherwise trust
-        them.
+        Before 0.1.2, configdb-sync stored digests of the sync records next to the hierarchy. They are no longer
+        updated, so this method removes them. Otherwise, an older release would rely on outdated digests after a
+        downgrade.
         """
         definition_id = self._remote.bookkeeping_id
         if definition_id is None or not self._remote.has_levels(self.levels):

@@ -58,7 +58,10 @@ class NodeFingerprint:
 
 
 def select_lasting_warnings(warnings: Sequence[OverrideWarning]) -> tuple[OverrideWarning, ...]:
-    """Return the warnings that later syncs should repeat as long as the node is unchanged."""
+    """Return the warnings that later syncs should repeat when they skip the unchanged node.
+
+    Warnings about a one-time event, such as a manual edit or the expiry of a rule, are omitted.
+    """
     return tuple(warning for warning in warnings if warning.kind not in _CHANGE_WARNINGS)
 
 

@@ -43,10 +43,11 @@ class NodeRecords:
     newer: Mapping[str, NewerRecord]
 
     def is_superseded(self, data_source: str) -> bool:
-        """Return whether a file has a more recent sync record than its record in ``local``.
+        """Return whether another sync might have written a file after its record in ``local`` was saved.
 
-        If so, another sync may have written the file since. The newer record is ignored if it comes from both another
-        environment and another source location, because unrelated directories may use the same node IDs.
+        This is true if a newer record exists for the same node ID, and shares either this sync's environment or its
+        source location (such as the ``--from`` directory). A record that shares neither is ignored, because it could
+        describe an unrelated node with the same ID.
         """
         newer = self.newer.get(data_source)
         return newer is not None and not (newer.is_other_environment and newer.is_other_source)
@@ -207,7 +208,11 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
 
 
 def digest_node_files(context: RunContext, snapshot: NodeSnapshot) -> str | None:
-    """Return the digest used to detect changes to a node's files, or None if this sync must not skip the node."""
+    """Return a digest of the node's files, which is used to skip the node if nothing has changed.
+
+    Returns None if the node must be examined in any case. For example, ``node restore`` and ``--accept-node`` can
+    change a node that is already in sync.
+    """
     options, node_list = context.run.options, context.run.node_list
     # Fingerprints are not valid in the `pre` stage, which skips missing files. They are also not valid for a restore or
     # with an --accept option, which may change a node that is in sync.

@@ -124,9 +124,10 @@ class IdentityGuard:
     identify: Callable[[Mapping[str, Document]], object]
 
     def check(self, path: str, action: FileAction, base_values: Document, target: Document) -> None:
-        """Raise ``NodeFileError`` if writing ``target`` would change the node's identity.
+        """Raise ``NodeFileError`` if writing ``target`` would change the node's identity, such as its ``uid``.
 
-        The error is also raised if creating the file would make the node appear to run another Fuel release.
+        configdb-sync detects a node's Fuel release from the files that exist on the node. The error is therefore also
+        raised if creating the file would change the detected release.
         """
         if action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(

@@ -29,8 +29,11 @@ def detect_format(path: Path) -> str:
 def render_result(result: Plan | Report, output_format: str, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a plan or report as ``text`` or ``markdown``.
 
-    With ``brief``, a plan groups identical changes instead of listing them for each node. A brief text report groups
-    changes only if many nodes changed, and is shortened to three lines if the sync changed nothing.
+    The effect of ``brief`` depends on the output:
+
+    - A plan lists identical changes once, instead of repeating them for each node.
+    - A text report is shortened as described in ``render_report_text``.
+    - A Markdown report is not affected.
     """
     if isinstance(result, Plan):
         render_plan = render_plan_markdown if output_format == "markdown" else render_plan_text

@@ -53,10 +53,10 @@ class NodeReport:
 
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
-        """The node's problems, except for any ``DecisionRequiredError``.
+        """The node's problems that count as failures. If there are none, the node has every active override (F8).
 
-        That error only asks the operator to resolve a difference between a file and ConfigDB. If there are no failures,
-        the node has received every active override (F8).
+        A ``DecisionRequiredError`` is not a failure, because it only asks the operator to resolve a difference between
+        a file and ConfigDB.
         """
         return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
@@ -196,8 +196,9 @@ class Report(NoTruthValue):
     def exit_code(self) -> ExitCode:
         """The exit code of the ``sync`` command.
 
-        Some differences between a file and ConfigDB must be resolved by the operator. They affect the exit code of a
-        manual sync, because the operator can act immediately. They do not affect the exit code of a deployment stage.
+        If the operator must choose between a file's value and ConfigDB's value, a manual sync exits with an error,
+        because the operator is there to act on it. In a deployment stage, the pending choice does not affect this exit
+        code.
         """
         return self._get_exit_code(self.problems) if self.stage is None else self.outcome
 
@@ -227,7 +228,7 @@ _EXIT_PRIORITY: tuple[tuple[type[ConfigDBSyncError], ExitCode], ...] = (
 
 
 def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes: int) -> ExitCode:
-    """Return the exit code for a sync's errors. The most urgent error determines the code."""
+    """Return the exit code for a sync's errors. If there are several, ``_EXIT_PRIORITY`` sets their precedence."""
     if not problems:
         return ExitCode.OK
     for error_class, code in _EXIT_PRIORITY:

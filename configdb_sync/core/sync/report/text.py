@@ -49,7 +49,13 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
 
 
 def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
-    """Yield the lines of a report, ending with the outcome. For ``brief``, see ``render_result``."""
+    """Yield the lines of a report, ending with the outcome.
+
+    ``brief`` shortens the report in two cases:
+
+    - If more than three nodes changed, identical changes are listed once instead of for each node.
+    - If the sync succeeded and changed nothing, its warnings and notes are summarized in one line.
+    """
     yield (
         f"Synced {_format_environment_and_source(report)}: {format_count(len(report.nodes), 'node')},"
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"

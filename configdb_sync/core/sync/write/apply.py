@@ -448,7 +448,8 @@ def check_effective_data(
 ) -> None:
     """Raise ``UnexpectedResponseError`` if a document's effective data differs from what the plan predicted.
 
-    The data is fetched only if ``etags`` are missing or do not match.
+    If the effective data's ETag in ``etags`` equals the predicted digest, the check passes without a request.
+    Otherwise, the data is fetched and compared.
     """
     if etags is not None and etags.effective == decision.effective_digest:
         return

@@ -35,16 +35,16 @@ class PreparedWrite:
 
 
 def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> PreparedWrite:
-    """Build the new file content and the sync records for a document.
+    """Build the new file content and two sync records for a document.
 
-    The result contains two sync records. The caller must save the *pending* record before writing the file, and the
-    *confirmed* record afterward. This order ensures that the saved record always describes the file, so an override is
-    never mistaken for a manual edit after a crash.
+    The caller must save the *pending* record before writing the file, and the *confirmed* record afterward. The pending
+    record describes both the old and the new content. After a crash, the next sync therefore recognizes either version,
+    and does not mistake an override for a manual edit.
 
     ``inherited_marks`` contains the Ruby types of blocks copied from other files (see ``find_inherited_marks``).
 
     Raises:
-        DocumentError: Ruby would be unable to read the new data.
+        DocumentError: Hiera's Ruby YAML parser would be unable to read the new data.
     """
     source, action = decision.source, decision.file_action
     rewrite = _render_file(decision, inherited_marks)

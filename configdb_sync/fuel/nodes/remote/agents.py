@@ -140,13 +140,15 @@ def check_upload_path(path: str) -> None:
 
 
 def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
-    """Return ``content`` as base64-encoded gzip, split into parts that are keyed by file name (U13, BUS-19).
+    """Compress and encode ``content`` for uploading, and split it into parts (U13, BUS-19).
 
-    Base64 is used because the ``uploadfile`` agent is designed for text. The agent rejects content that does not match
-    ``^.+$``, and the MCollective daemon logs every binary byte as an escape sequence.
+    The result maps each part's file name to its base64-encoded gzip data. Base64 is used because the ``uploadfile``
+    agent is designed for text: it can reject binary content, and the MCollective daemon logs every binary byte as an
+    escape sequence.
 
-    Each large top-level YAML key is compressed separately, so that the result can be cached and reused for other nodes.
-    ``gzip -d`` concatenates the pieces again. Pass the same ``splitter`` for all nodes.
+    Nodes often have large top-level YAML blocks in common. Each large block is therefore compressed separately and
+    cached, and ``gzip -d`` joins the blocks again on the node. To benefit from the cache, pass the same ``splitter``
+    for all nodes.
     """
     packed = base64.b64encode(b"".join(map(_compress_text, _split_off_large_keys(content, splitter))))
     offsets = range(0, len(packed), max_part_bytes)

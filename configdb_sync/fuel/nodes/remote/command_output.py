@@ -216,16 +216,22 @@ class FileListing:
 
     @property
     def path_count(self) -> int:
-        """The number of entries of all kinds. A symlink counts twice, for itself and for its target."""
+        """The number of paths that count toward the ``ReadLimits.entries`` limit.
+
+        A symlink counts twice, because the listing stores both the link and its target.
+        """
         return len(self.entries) + len(self.targets) + len(self.oversized) + len(self.unlistable)
 
 
 def parse_listing(content: bytes, *, contents: bool = True, max_entries: int = ReadLimits.entries) -> FileListing:
-    """Parse the decompressed output of ``read.sh``. Raises ``OutputError``.
+    """Parse the decompressed output of ``read.sh``. Raises ``OutputError`` if it is malformed.
 
-    ``contents`` indicates whether the output includes file contents. If it does, truncated output and files that
-    changed during the read are tolerated, and the returned listing is incomplete. Output with more than ``max_entries``
-    paths raises ``OutputError``.
+    Args:
+        content: The output to parse.
+        contents: Whether ``read.sh`` was asked to print the files as well as list them. If so, truncated output or a
+            file that changed during the read is not an error. The result omits the affected data, which the caller must
+            request again.
+        max_entries: The maximum number of paths. A longer listing raises ``OutputError``.
     """
     return _ListingParser(content, max_entries, contents=contents).parse()
 

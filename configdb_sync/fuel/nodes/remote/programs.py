@@ -66,9 +66,9 @@ def _build_program(names: tuple[str, ...], statement: str) -> str:
 def build_node_layout() -> dict[str, Any]:
     """Return the service names and system paths that ``daemons.py`` uses to find daemons on a node (U41).
 
-    The ``services`` entry maps each service's system user, such as ``nova``, to a list of program names. The list omits
-    names that start with the user's name, such as ``nova-api``, because these are recognized automatically. The
-    remaining entries are the paths for finding processes, supervisors and network namespaces.
+    ``daemons.py`` recognizes most programs by their prefix: ``nova-api`` belongs to the ``nova`` service. The
+    ``services`` entry maps each service to the programs that belong to it but lack its prefix. The remaining entries
+    are the paths for finding processes, supervisors and network namespaces.
     """
     services: dict[str, list[str]] = {file.project: [] for file in OPTION_FILES.values()}
     for file in OPTION_FILES.values():
@@ -98,9 +98,10 @@ def build_probes_program() -> str:
 
 
 def build_call_arguments(action: str, requests: Iterable[object], inbox: str = "") -> list[str]:
-    """Return the arguments for ``python.sh``.
+    """Return the arguments for ``python.sh``, which runs ``action`` on a node once for each request.
 
-    The requests are visible in the node's process list, so they must not contain option values.
+    The requests are visible in the node's process list, so they must not contain option values, which may be secret.
+    Upload the values to the ``inbox`` directory on the node instead.
     """
     program = _build_program((*_SHARED_MODULES, *_MODULES[action]), _CALL_ACTION)
     return [action, inbox, program, *map(json.dumps, requests)]

@@ -12,8 +12,8 @@ Apache              a child of Apache's main process                       the s
 Pacemaker           a child of process 1, and a resource runs the program  the service's user
 ==================  =====================================================  ==========================
 
-Fuel's resource agents start a daemon in the background and exit, so the daemon's parent is process 1. SysV scripts do
-the same, so a running job without a main process is treated like a Pacemaker resource.
+A daemon under Pacemaker is a child of process 1 because Fuel's resource agents start it in the background and exit.
+SysV scripts do the same, so the Pacemaker row also applies to them. They appear as running jobs without a main process.
 
 This definition is used for restarts, for health checks, and to find the daemons that read a configuration file. The
 ``layout`` parameter is always the result of ``build_node_layout`` in ``fuel/nodes/remote/programs.py``.
@@ -116,7 +116,10 @@ def list_pacemaker_programs(layout):
 
 
 def find_owner(directory):
-    """Return the user ID of a process, given its ``/proc`` directory, or None if the owner is uncertain."""
+    """Return the user ID of a process, given its ``/proc`` directory.
+
+    Return None if the process cannot be inspected, or is a setuid root program, which any user could have started.
+    """
     match = re.search(r"(?m)^Uid:\s+(\d+)", read_text(os.path.join(directory, "status")))
     uid = int(match.group(1)) if match else None
     try:
@@ -198,8 +201,10 @@ class Supervisors(object):
     def identify(self, process, user, command, job):
         """Return a ``Daemon`` for a process, or None if its name or owner shows that it is not a daemon.
 
-        A process without a supervisor is returned with ``is_supervised`` set to false. ``command`` is the result of
-        ``read_command``. ``job`` is the init job of the process, or of its nearest ancestor that has a job.
+        If the name and owner fit but the process has no supervisor, the result's ``is_supervised`` is false.
+
+        ``command`` is the result of ``read_command``. ``job`` is the Upstart or systemd job that started the process,
+        directly or through its ancestors.
         """
         program, arguments = command
         service = self.find_service(program)

@@ -128,8 +128,8 @@ def list_named_sections(file_lines, queries):
 def find_declarations(catalog, section, name):
     """Return the declarations of an option.
 
-    Options in a storage backend's section are looked up in ``BACKEND_SECTIONS``, where they are declared for all
-    backends.
+    The operator chooses the name of a storage backend's section, so the service cannot declare options there. A
+    backend's options are looked up in ``backend_defaults`` and ``DEFAULT`` instead.
     """
     has_backends = catalog.get("DEFAULT", "enabled_backends")
     if not has_backends or find_similar(section.lower(), [known.lower() for known in catalog.sections]):

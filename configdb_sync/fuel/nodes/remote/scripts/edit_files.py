@@ -55,9 +55,9 @@ def set_option(content, title, texts):
 
 
 def list_other_lines(content, titles):
-    """Return the lines of a file that are unrelated to the options in ``titles``.
+    """Return a file's lines without the options in ``titles``, to check whether anything else has changed.
 
-    Blank lines and empty sections are omitted too, because setting an option can add them.
+    Blank lines and empty sections are omitted too, because they can be a side effect of setting an option.
     """
     names = set(map(parse_title, titles))
     own_indexes = {index for old in content.assignments if old.name in names for index in range(old.start, old.end)}
@@ -223,7 +223,8 @@ def write(request):
 def restore(request):
     """Restore files from the backups that ``keep`` created.
 
-    If a file has received unrelated changes since the backup, only the options in ``titles`` are restored.
+    Normally, the whole file is restored. If someone has since changed other parts of it, those edits are preserved, and
+    only the options in the request's ``titles`` list are restored.
     """
     errors = []
     for file in list_files(request):

@@ -174,7 +174,10 @@ def find_daemons(layout, programs):
 
 
 def probe_api(api, address, seconds):
-    """Send invalid credentials to an API, and yield an output line with the HTTP status."""
+    """Send invalid credentials to an API, and yield an output line with the HTTP status, or 0 for no response.
+
+    An API must log in to Keystone before it can reject a token, so a rejection shows that its own credentials work.
+    """
     # Use a new token each time. keystonemiddleware caches rejected tokens, and would not contact Keystone again.
     name = "configdb-sync-probe-%016x" % struct.unpack("Q", os.urandom(8))
     if api["user"] == "keystone":
@@ -197,9 +200,10 @@ def probe_api(api, address, seconds):
 
 
 def plan_apis(layout, seconds, apis):
-    """Yield ``(None, probe function)`` for each API that is listening on this node.
+    """Yield a probe for each API that is listening on this node, as a (system user, function) pair.
 
-    None means that the probe runs without switching users. ``apis`` is a JSON list of ``ProbedApi`` objects.
+    The user is always None, because an HTTP probe does not need to switch users. ``apis`` is a JSON list of
+    ``ProbedApi`` objects.
     """
     listeners = [entry for entry in list_sockets(layout, "tcp") if entry.state == TCP_LISTEN]
     for api in json.loads(apis):

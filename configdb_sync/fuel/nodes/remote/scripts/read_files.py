@@ -143,7 +143,8 @@ def describe_reader(reader, layout):
 def describe_other_files(file, readers):
     """Yield an ``OptionSource`` for each of the given daemons' configuration files, except ``file``.
 
-    A file is read only if the daemons' users have permission to read it.
+    If a daemon's user is not allowed to read a file, a problem is reported instead of its options. This code runs as
+    root, and must not expose a protected file just because a daemon's command line names it.
     """
     paths = {path for reader in readers for path in reader.paths} - {file["path"]}
     for path in sorted(paths):

@@ -1,14 +1,18 @@
 """Open service configuration files as root, with protection against symlink attacks (U41).
 
-This module runs on a node. A service user such as ``nova`` may own ``/etc/nova``, and can then replace ``nova.conf``
-with a link at any time. Each path is therefore resolved only once, one component at a time, and all later steps use the
-resulting descriptors. The module then checks the permissions of every user who could have redirected the path:
+This module runs on a node. A service user such as ``nova`` may own ``/etc/nova``, and could replace ``nova.conf`` with
+a link to trick root into reading or overwriting another file. Each path is therefore resolved only once, and all later
+steps use the resulting descriptors.
+
+A file is rejected unless every user who could have redirected the path already has access to the file:
 
 - A user who can change a directory on the path must be able to read the file.
 - If the file is going to be replaced, a user who can change a link on the path must also be able to write the file.
 
-The owner of a link is irrelevant, because the owner of the containing directory can rename the link. Neutron's
-``plugin.ini`` symlink passes these checks, because it is only read and the ``neutron`` user can read its target.
+Who can change a link depends on the directory that contains it, rather than on the link's owner.
+
+For example, reading through Neutron's ``plugin.ini`` symlink is allowed, because the ``neutron`` user can read its
+target anyway.
 """
 
 import contextlib
