@@ -14,8 +14,8 @@ DEFAULT_BATCH_SIZE = "20%"
 
 REMOVED_DEPLOY_ARGUMENTS = dict.fromkeys(
     ("quick", "task"),
-    "omit this argument. It ran only some of Fuel's tasks, so services could keep the old value."
-    " For a faster rollout that runs no tasks,"
+    "omit this argument. It skipped some of Fuel's tasks, so a change did not always reach the services."
+    " For a faster rollout,"
     " override a service option such as nova.conf:DEFAULT/debug",
 )
 """The ``deploy`` arguments that were removed after release 0.1.1, each mapped to the hint for its error."""

@@ -320,7 +320,7 @@ def _write_assignments(
         if key is None:
             if len(pairs) > 1:
                 raise SettingsError(
-                    "one call cannot both replace a whole data source and set individual keys",
+                    "cannot replace a whole document and set individual keys at the same time",
                     hint="give only one of them",
                 )
             source = _require_data_source(data_source)

@@ -137,7 +137,7 @@ class History:
             BusyError: A sync did not release the environment lock in time.
             ConfigDBError: A request to ConfigDB failed.
         """
-        hint = "a run cannot be undone: undo the change that it applied, and sync again"
+        hint = "a sync run cannot be undone: undo the change that it applied, and sync again"
         revision = _parse_number_or_last(entry_id, "change", f"{hint}; see `configdb-sync history list`")
         environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)

@@ -177,7 +177,7 @@ class EnvironmentNodes:
                 return ExistingNodes([*nodes_by_id.values()], source_nodes.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(
-                "Nailgun or a directory of node trees is needed to determine which nodes were removed",
+                "cannot tell which nodes were removed, because Nailgun is not configured",
                 hint="set `nailgun` or give a directory as `source`."
                 " MCollective is not enough, because a node that does not reply may still exist",
             )

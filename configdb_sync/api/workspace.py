@@ -118,7 +118,7 @@ class Workspace:
             ConfigDBError: ConfigDB is needed to find the default environment, but is unavailable.
         """
         if isinstance(source, str) and parsers.is_empty(source):
-            raise SettingsError("the source is empty", hint="give mcollective, nailgun or a directory")
+            raise SettingsError("`source` is an empty string", hint="give mcollective, nailgun or a directory")
         if id is None:
             environment_id = self.session.settings.env or self._find_only_environment_id(source)
         else:

@@ -26,4 +26,4 @@ def reject_secrets(key: KeyPath, value: Json, hint: str) -> None:
     """Raise ``SettingsError`` if a value contains a secret. ``hint`` explains how to pass the secret safely."""
     for path, leaf in typed.iter_leaves(value, key):
         if is_secret_path(path) and not isinstance(leaf, bool | None):
-            raise SettingsError(f"{format_key(path)} is a secret, and other users can see a command line", hint=hint)
+            raise SettingsError(f"{format_key(path)} is a secret, and other users can see your command line", hint=hint)

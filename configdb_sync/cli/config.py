@@ -56,7 +56,7 @@ def _add_value_options(function: F) -> F:
         ),
         file_option("--value-file", text="Read the value from FILE, or - for standard input.", allow_dash=True),
         click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
-        click.option("--new-key", is_flag=True, help="Allow a key that does not exist on any node at this level."),
+        click.option("--new-key", is_flag=True, help="Allow a key that none of the affected nodes has yet."),
         click.option("--new-node", is_flag=True, help="Allow a node that has not been synced yet."),
         click.option("--change-type", is_flag=True, help="Allow the value's type to change."),
     ]

@@ -389,7 +389,7 @@ class _SignalHandler:
 @click.option("--health-timeout", metavar="DURATION", help="Time to wait for services, e.g. 10m (min. 150s).")
 @click.option("--allow-degraded", is_flag=True, help="Continue even if a cluster is degraded.")
 @click.option("--allow-agent-restart", is_flag=True, help="Allow L3/DHCP agent restarts, which drop traffic.")
-@click.option("--allow-saved-changes", is_flag=True, help="Let tasks also deploy changes saved in the Fuel UI.")
+@click.option("--allow-saved-changes", is_flag=True, help="Allow pending Fuel UI changes to be deployed too.")
 @click.option(
     "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are expected to stop."
 )

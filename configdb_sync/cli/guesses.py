@@ -134,14 +134,14 @@ _EXPLANATIONS = {
         " `configdb-sync node show NODE` shows a single node."
     ),
     "override (extend|renew|prolong)": (
-        "Setting a rule again replaces its expiry: `configdb-sync override set KEY=VALUE --role ROLE --for 1d`."
+        "To extend a rule, set it again: `configdb-sync override set KEY=VALUE --role ROLE --for 1d`."
     ),
     "history (?!undo).*--(key|author|user|role|node)": (
         "There is no such filter, so search the output of `configdb-sync history list` with grep."
         " `configdb-sync override list --details` shows who set each current override."
     ),
     "tenant (assign|transfer|give|mv|move [^ ]+( --env [^ ]+)?$|move --env [^ ]+ [^ ]+$)": (
-        "Specify the current owner (admin by default), followed by the destination tenant:"
+        "Give the tenant that owns the data sources (initially admin), and then the new owner:"
         " `configdb-sync tenant move admin DESTINATION --env N`."
     ),
 }

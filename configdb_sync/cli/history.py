@@ -53,8 +53,8 @@ def _with_history(function: F) -> F:
 
     @with_session(*CONNECTION_SETTINGS)
     @env_option(
-        "The environment ID. Defaults to the env setting, or else to all environments."
-        " If there are several environments, you must select one to show a change or to use --data-source.",
+        "The environment ID. Showing a change or using --data-source requires a single environment."
+        "  [default: the env setting, or all environments]",
         min_id=0,
         required=False,
     )

@@ -388,7 +388,7 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
     for block, leaf_changes in details.differences.items():
         yield f"Changed {block}"
         yield from (
-            ["  the values are no longer kept"] if leaf_changes is None else map(_format_indented_change, leaf_changes)
+            ["  the details are no longer kept"] if leaf_changes is None else map(_format_indented_change, leaf_changes)
         )
 
 

@@ -254,7 +254,7 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
     "source",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     metavar="DIR",
-    help="Directory of node files. Nodes that are found in it still exist, so they are not forgotten."
+    help="Keep the nodes whose files are in this directory."
     "  [default: the directory used by the last sync, if Nailgun is not configured]",
 )
 @_names_argument
@@ -331,7 +331,7 @@ def _build_removed_node_row(removed_node: RemovedNode) -> RemovedNodeRow:
 
 def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator[str]:
     if result.is_environment_gone:
-        yield f"Nailgun has no environment {environment_id}. Data that is not specific to a node is kept."
+        yield f"Nailgun has no environment {environment_id}. This command removes only node data, not the environment."
     yield from (f"Note: {replace_parameter_names(note)}" for note in result.notes)
     for removed_node in result.nodes:
         yield from _format_removed_node(removed_node)
@@ -370,4 +370,4 @@ def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:
         if document.retained_keys:
             yield f"    original values kept in case the node returns: {format_names(document.retained_keys)}"
     if removed_node.other_sources:
-        yield f"  also synced from {', '.join(removed_node.other_sources)}; those sync records are kept"
+        yield f"  also synced from {', '.join(removed_node.other_sources)} (not checked; sync records kept)"

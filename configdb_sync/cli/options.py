@@ -44,7 +44,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "failure_policy": (
             "LIST",
             (
-                "With --stage, the failures that stop the deployment."
+                "With --stage, stop the deployment on these kinds of failure."
                 f" Give 'none', or any of {', '.join(FAILURE_POLICY_CHOICES)}."
             ),
         ),
@@ -343,7 +343,7 @@ def check_bare_key(text: str) -> str:
     """
     key, separator, _ = text.partition("=")
     if separator and key.count('"') % 2 == key.count("'") % 2 == 0:
-        hint = """give only the key, without = and what follows it; a name that contains = needs quotes: '"a=b"'"""
+        hint = """give only the key; if the key itself contains =, quote it: '"a=b"'"""
         raise SettingsError("expected KEY, but got KEY=VALUE", hint=hint)
     return text
 

@@ -102,7 +102,7 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
     for note, keys in keys_by_note.items():
         yield f"{note[0].upper()}{note[1:]}: {format_names(sorted(keys))}."
     if keys := {format_key(row.key) for row in rows for group in row.states if group.hides_list_change}:
-        yield f"Fuel has changed a list that a rule replaces: {format_names(sorted(keys))}; {CHANGED_LIST_HINT}."
+        yield f"Fuel has changed a list that you override: {format_names(sorted(keys))}; {CHANGED_LIST_HINT}."
     for row in rows:
         for group in row.states:
             if group.failed or group.cause == UNFINISHED_CAUSE:
@@ -167,7 +167,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     type=check_bare_key,
     multiple=True,
     metavar="KEY",
-    help="Remove this nested key from the nodes.",
+    help="Remove this nested key from the nodes' files.",
 )
 @click.option(
     "--for",

@@ -142,8 +142,7 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
 @click.option(
     "--force",
     is_flag=True,
-    help="Overwrite rules that another file or a command set to a different value."
-    " Also replace all stored rules if they are damaged.",
+    help="Overwrite conflicting rules from other files or commands. Also replace all stored rules if they are damaged.",
 )
 @click.option(
     "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Does not require ConfigDB or secrets."
@@ -223,7 +222,7 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
 
 def _format_notes(result: ApplyResult) -> Iterator[str]:
     if result.replaced_damaged:
-        yield "The rules document was damaged or missing. --force replaces it with only this file's rules."
+        yield "Found a damaged or missing rules document. --force rebuilds it from this file alone."
     if result.expired_keys:
         yield f"The entry for {format_names(map(format_key, dict.fromkeys(result.expired_keys)))} has expired."
     if result.left_out:
@@ -236,7 +235,7 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
         names = ", ".join(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
         yield f"The file does not declare {names} (set by {manager})."
     if names := format_names(f"{format_key([address.key])} {address.location}" for address in result.raw):
-        yield f"The file can declare only rules, so it does not manage the raw override of {names}."
+        yield f"A file cannot manage raw overrides, so these are left unchanged: {names}."
 
 
 def _format_total(result: ApplyResult, *, dry_run: bool) -> str:

@@ -20,7 +20,7 @@ new_key_option = click.option("--new-key", is_flag=True, help="Allow a key that 
 new_node_option = click.option(
     "--new-node",
     is_flag=True,
-    help="Allow a node or role that has not been synced yet. Also allow options of services that the nodes lack.",
+    help="Allow a node or role that has not been synced yet. Also allow an option whose service is missing.",
 )
 change_type_option = click.option(
     "--change-type", is_flag=True, help="Do not convert new values to the key's current type."

@@ -179,7 +179,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @click.option(
     "--stored",
     is_flag=True,
-    help="Show the levels at which a key is stored. Add `-c levels` to list every level instead of a count.",
+    help="Show the levels at which a key is stored. Add `-c levels` for the full list.",
 )
 @show_secrets_option
 @table_options(EffectiveKeyList | StoredKeyList, _EFFECTIVE_KEYS, _STORED_KEYS)

@@ -41,14 +41,12 @@ def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
     @click.option(
         "--accept-node",
         is_flag=True,
-        help="If it is unclear whether a value in a node's file came from Fuel or from an override,"
-        " keep it and treat it as the value from Fuel.",
+        help="If a node has a value of unknown origin, keep it and treat it as the value from Fuel.",
     )
     @click.option(
         "--accept-configdb",
         is_flag=True,
-        help="If it is unclear whether a value in a node's file came from Fuel or from an override,"
-        " replace it with the value in ConfigDB.",
+        help="If a node has a value of unknown origin, replace it with the value in ConfigDB.",
     )
     @functools.wraps(function)
     def wrapper(*args: Any, accept_node: bool, accept_configdb: bool, **kwargs: Any) -> Any:
@@ -162,8 +160,8 @@ def approve(session: Session, *, digest: str) -> None:
     """
     change_count = Workspace.from_session(session).approve(digest)
     if change_count is None:
-        show_message(f"Approved digest {digest}. No sync has withheld changes with this digest yet.")
-        show_note("For the approval to apply, sync the same nodes that you selected for the plan.")
+        show_message(f"Approved digest {digest} in advance. No sync has withheld these changes yet.")
+        show_note("The approval applies only if you sync the same nodes as in the plan.")
     else:
         show_message(f"Approved {format_count(change_count, 'change')}.")
     show_note(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

@@ -131,8 +131,8 @@ def _explain_nodes(environment: EnvironmentStatus, findings: Sequence[Finding]) 
         yield f"files were changed on {format_node_ids(node_ids)}. {describe_drift_choices(environment.environment)}"
     if node_ids := _list_nodes_with_findings(environment, findings, DIFFERING_FILE_KINDS - {FindingKind.DRIFT}):
         yield (
-            f"files on {format_node_ids(node_ids)} have changed, and you must choose which values to keep."
-            " See `configdb-sync plan`."
+            f"files on {format_node_ids(node_ids)} differ from ConfigDB."
+            " Run `configdb-sync plan`, and choose which version to keep."
         )
     if node_ids := environment.nodes.edited:
         yield (

@@ -444,7 +444,7 @@ def _show_transfer(transfer: TenantTransfer, *, dry_run: bool = False) -> None:
             name_list = format_count(len(names), "data source")
         show_message(sanitize_line(f"  environment {environment_id}{home_note}: {name_list}"))
     for environment_id in transfer.busy_environments:
-        show_message(f"A run is in progress in environment {environment_id}; the move would fail now.")
+        show_message(f"A run is in progress in environment {environment_id}; let it finish before the move.")
     _show_configdb_changes_or_raise(transfer.configdb_changes, verbose=False)
 
 

@@ -166,7 +166,7 @@ def _check_uses_key_file(
         problem = "has no data that is encrypted with this key file" if database_info.exists else "does not exist"
         raise StateError(
             f"{database_info.kind.description} {redact_database_url(database_info.url_without_keys)} {problem}. This"
-            " may be the wrong database, and the right one may still need the key",
+            " may be the wrong database, so the key was not dropped",
             hint="check `state`, `database` and `configdb_database`; if they are right, pass `force` to drop the"
             " key anyway",
         )

@@ -40,7 +40,7 @@ def list_nodes(request: Request[Query]) -> ApiResponse:
     # This raises an error if the environment is not one of the tenant's environments.
     holding = context.registry.locate(request.resource).holding
     if context.documents is None:
-        raise http_error(404, "this service has no ConfigDB to read nodes from")
+        raise http_error(404, "cannot list nodes: this service is not connected to ConfigDB")
     try:
         inventory = context.documents.load_inventory(holding.environment)
     except UnknownNameError as error:
@@ -96,7 +96,9 @@ def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
     """Replace the raw overrides at a level. For If-Match, use the ETag that GET returns for the same level."""
     context, path, levels = request.context, request.resource, parse_level(request.query.level)
     if context.documents is None:
-        raise http_error(405, "this service has no ConfigDB to store overrides in", ("Allow", "GET, HEAD"))
+        raise http_error(
+            405, "cannot store overrides: this service is not connected to ConfigDB", ("Allow", "GET, HEAD")
+        )
     overrides = read_json(request)
     if not isinstance(overrides, dict):
         raise http_error(400, "the body must be a JSON object with the overrides")

@@ -250,7 +250,7 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
             raise
         except ConfigDBSyncError as error:
             # Report every ConfigDB error as an outage. A 404 here does not mean that the requested resource is missing.
-            raise UnavailableError("ConfigDB did not report whether it supports moves") from error
+            raise UnavailableError("nothing was moved, because ConfigDB is unavailable") from error
     if request.conditions == Preconditions():
         context.registry.move(build_request_change_info(request), [request.resource], destination)
     else:

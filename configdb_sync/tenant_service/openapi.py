@@ -32,7 +32,7 @@ _PATH_VARIABLES: dict[str, Any] = {
         Meta(
             max_length=MAX_NAME_LENGTH,
             pattern=r"^[^/\u0000]+(/[^/\u0000]+)*$",
-            description="Slashes in the name are not encoded.",
+            description="Do not percent-encode slashes in the name.",
         ),
     ],
     "run": str,

@@ -129,8 +129,8 @@ def move(
         check_preconditions(_build_preview(connection, scope, revisions, max_listed))
     if scope.counts.build:
         raise ResourceBusyError(
-            f"{path.describe()} cannot be moved while a run is in progress (status BUILD)",
-            hint="try again when the run has finished",
+            f"{path.describe()} cannot be moved while a sync is in progress (status BUILD)",
+            hint="try again when the sync has finished",
         )
     holdings = _list_affected_holdings(connection, scope)
     if scope.resource is None:
@@ -163,7 +163,7 @@ def _resolve_move(connection: Connection, path: ResourcePath, destination_id: st
     """Look up a move's source and destination tenants, and the environment or data source to be moved."""
     if path.tenant == destination_id:
         raise InvalidMoveError(
-            f"the source and the destination are both tenant {destination_id!r}", hint="choose another destination"
+            f"cannot move data from tenant {destination_id!r} to itself", hint="choose another destination"
         )
     source = queries.get_tenant(connection, path.tenant)
     if path.environment is None:

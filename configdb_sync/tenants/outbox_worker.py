@@ -252,9 +252,9 @@ def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
     )
     if tenant_ids and now - last_change_time >= MICROSECONDS_PER_DAY:
         raise SettingsError(
-            f"purging {', '.join(map(repr, tenant_ids))} needs confirmation, because a clock that is ahead would end"
-            f" the retention period too early. The clock shows {from_microseconds(now):%Y-%m-%d %H:%M} UTC, at least"
-            f" a day after the last change to a tenant at {from_microseconds(last_change_time):%Y-%m-%d %H:%M} UTC",
+            f"purging {', '.join(map(repr, tenant_ids))} cannot be undone, so check the clock first: it shows"
+            f" {from_microseconds(now):%Y-%m-%d %H:%M} UTC. If it is ahead, the retention period may not be over."
+            f" The last change to a tenant was at {from_microseconds(last_change_time):%Y-%m-%d %H:%M} UTC",
             hint="if the clock is correct, pass `clock_is_right`",
         )
 
@@ -332,6 +332,6 @@ def check_move_support(client: ConfigDBClient) -> None:
     capabilities = client.probe_capabilities()
     if not capabilities.supports_updates:
         raise MoveUnsupportedError(
-            f"nothing was moved, because {capabilities.server_name} cannot move resource definitions",
+            f"nothing was moved, because {capabilities.server_name} cannot move data sources",
             hint="use the embedded server or a newer tuning-box",
         )

@@ -21,7 +21,7 @@ _LONGEST_TENANT_ID = quote("\U0001f600" * MAX_TENANT_ID_LENGTH)
 # The first ID is deliberately one character too long, so that the request is not logged as a tenant's usage.
 _LONGEST_TARGET = f"/v1.0/{_LONGEST_TENANT_ID}x/action/move?dest={_LONGEST_TENANT_ID}"
 _COMPRESSION_PROBLEM = (
-    "a proxy compresses responses, which changes their ETags, so move requests that send If-Match fail"
+    "a proxy compresses responses, which changes their ETags and breaks If-Match; turn off its compression"
 )
 
 
@@ -43,7 +43,9 @@ _PROBES = (
     Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves '..' in the path"),
     Probe("//healthz", frozenset({404}), "a server or proxy merges slashes"),
     Probe("/v1.0//healthz", frozenset({400}), "a server or proxy merges slashes"),
-    Probe(_LONGEST_TARGET, frozenset({400}), "a server or proxy rejects a request line with two long tenant IDs"),
+    Probe(
+        _LONGEST_TARGET, frozenset({400}), "a server or proxy rejects long URLs, such as one with two long tenant IDs"
+    ),
 )
 
 

@@ -200,9 +200,7 @@ class DriverChain:
         self._on_failure(name)
         self._suspended_until[name] = self._clock.monotonic() + SUSPEND_SECONDS
         subject = f"tenant {path.tenant!r} {path.relative}".rstrip()
-        log.warning(
-            "status driver %s failed for %s and is suspended for %.0f s: %s", name, subject, SUSPEND_SECONDS, failure
-        )
+        log.warning("status driver %s failed on %s (suspended for %.0f s): %s", name, subject, SUSPEND_SECONDS, failure)
 
 
 @dataclass(frozen=True)

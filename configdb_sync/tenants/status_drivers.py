@@ -363,11 +363,11 @@ def validate_driver_result(context: StatusContext, result: object) -> StatusCont
         raise InvalidDriverError(f"the driver returned {type(result).__name__}, not a StatusContext")
     if not (result.status is None or isinstance(result.status, Status)):
         raise InvalidDriverError(
-            f"the driver returned {type(result.status).__name__} for a status, not a Status or None"
+            f"the driver returned a status of type {type(result.status).__name__}, not a Status or None"
         )
     if not (result.details is None or isinstance(result.details, str)):
         raise InvalidDriverError(
-            f"the driver returned {type(result.details).__name__} for details, not a string or None"
+            f"the driver returned details of type {type(result.details).__name__}, not a string or None"
         )
     updated_context = context.with_status(result.status, result.details)
     if result != updated_context:

@@ -150,7 +150,7 @@ def summarize_usage(
     if start is not None and end is not None and start >= end:
         raise SettingsError(
             f"`since` ({since}) must be earlier than `until` ({until})",
-            hint="give a later `until`; the period ends just before that time, so it would be empty",
+            hint="give a later `until` or an earlier `since`",
         )
     totals: dict[str | None, TenantUsage] = {}
     invalid_lines = 0

@@ -115,7 +115,7 @@ def test_tables_match_the_commands() -> None:
         ("status --html", "configdb-sync status --html"),
         ("uninstall", 'see "Uninstall"'),
         ("status --nodes", "`configdb-sync watch` checks each node"),
-        ("override extend debug --for 1d", "replaces its expiry"),
+        ("override extend debug --for 1d", "To extend a rule, set it again"),
         ("tenant assign acme --env 7", "tenant move admin DESTINATION"),
         ("tenant move --env 7 acme", "tenant move admin DESTINATION --env N`"),
         ("serve tenants --listen 0.0.0.0:8084", "--public HOST:PORT for the tenants"),
@@ -375,7 +375,7 @@ def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_pa
     example("admin", "backup", tmp_path / "backup.tgz")
     example("override", "set", "rabbit.user=second", "debug=true", "--all", "--sync")
     output = example("admin", "restore", tmp_path / "backup.tgz", "--replace").out
-    assert ("applies the overrides in the backup" in output, "keep their current values" in output) == (True, True)
+    assert ("applies the overrides in the backup" in output, "keeps its current value" in output) == (True, True)
     assert example("sync").code == ExitCode.PARTIAL
     for key, value in (("rabbit.user", "first"), ("debug", True)):
         assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value

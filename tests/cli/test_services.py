@@ -239,7 +239,7 @@ def test_fingerprints_of_a_newer_version_are_refused(machine: FakeMachine) -> No
         ("policy_file: ROOT/missing", "does not exist"),
         ("policy_file: ROOT/tmp/policy.yaml", "protects /tmp"),
         ("usage_log: ROOT/etc/usage.log", "protects /etc"),
-        ("usage_log: ROOT/read-only/usage.log", "cannot bypass file permissions"),
+        ("usage_log: ROOT/read-only/usage.log", "File permissions apply to the service"),
         ("usage_log: ROOT/bin", "is a directory"),
         ("usage_log: usage.log", "relative path"),
     ],
@@ -455,7 +455,7 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     [
         ("watch: {enabled: false}", "services.watch.enabled"),
         ("watch: {text_file: /srv/missing/watch.prom}", "does not exist"),
-        ("tenants: {enabled: true}", "and a fixed HTTPS address"),
+        ("tenants: {enabled: true}", "needs a fixed HTTPS address"),
     ],
 )
 def test_refused_status_page_changes_nothing(master: FakeMachine, nailgun: Nailgun, services: str, reason: str) -> None:

@@ -188,7 +188,7 @@ def test_indirect_reference_to_own_tenant_needs_ownership(tmp_path: Path) -> Non
         ('"x": "@"\n\ty: "@"\n', 2, "invalid YAML"),
         ("- role:admin\n", 1, "expected a mapping"),
         ('"x": "@"\n"admin:mov": "@"\n', 2, "unknown rule 'admin:mov'"),
-        ('"public:override": "rule:own_tenant"\n', 1, "tenants can only read"),
+        ('"public:override": "rule:own_tenant"\n', 1, "The public endpoint is read-only"),
         ('"admin:move": ""\n', 1, "is empty"),
         ('\n\n"admin:move":\n', 3, "must be strings"),
         ('"admin:move": []\n', 1, "must be strings"),

@@ -126,7 +126,7 @@ def test_hanging_and_exiting_drivers_do_not_stop_the_service(tmp_path: Path) -> 
         _, log = process.communicate(timeout=60)
     for name, reason in (("hanging", "more than 0.1 s"), ("exiting", "SystemExit")):
         assert f'configdb_sync_tenants_status_driver_failures_total{{driver="{name}"}} 1.0' in metrics
-        assert re.search(rf"driver {name} failed for tenant 'a' environments/1/resources/astute.*{reason}", log)
+        assert re.search(rf"driver {name} failed on tenant 'a' environments/1/resources/astute.*{reason}", log)
     assert "Traceback" not in log
     assert process.returncode == 0, "a hanging thread must not block the shutdown"
 
@@ -202,8 +202,8 @@ def create_chain(registry: Registry, clock: ManualClock | None = None, **drivers
         (lambda _: None, "NoneType"),
         (lambda _: Status.ERROR, "returned Status"),
         (lambda _: (Status.ERROR, "x"), "tuple"),
-        (lambda context: context.with_status("ERROR"), "str for a status"),
-        (lambda context: context.with_status(None, b"x"), "bytes for details"),
+        (lambda context: context.with_status("ERROR"), "a status of type str"),
+        (lambda context: context.with_status(None, b"x"), "details of type bytes"),
         (lambda context: replace(context, path=ResourcePath("b", 1, "astute")), "changed more"),
         (lambda context: replace(context, run="req-1"), "changed more"),
     ],

@@ -111,8 +111,8 @@ def _check_catalog(session: Session, earlier_urls: Collection[str]) -> None:
     for environment_id in _list_unserved_ids(session):
         if session.for_environment(environment_id).settings.configdb == CATALOG:
             raise SettingsError(
-                f"environment {environment_id} uses Nailgun's ConfigDB, and registering this server would switch it"
-                " to the built-in ConfigDB",
+                f"environment {environment_id} would stop using Nailgun's ConfigDB"
+                " if the built-in ConfigDB were registered in Keystone",
                 hint=hint,
             )
 

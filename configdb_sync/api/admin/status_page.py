@@ -78,8 +78,8 @@ def _check_page_url(session: Session) -> None:
     if get_page_url(session.settings) is None:
         raise SettingsError(
             "the status page needs a fixed HTTPS address that other machines can reach",
-            hint="do not use a loopback address or port 0. If the settings file has a services.tenants section,"
-            " it takes precedence over this command, so either remove that section or set page_url",
+            hint="do not use a loopback address or port 0. A services.tenants section in the settings file takes"
+            " precedence over this command's flags. If you have one, remove it or set page_url",
         )
 
 

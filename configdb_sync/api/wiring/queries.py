@@ -47,7 +47,7 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
         missing_ids = [node.id for node in nodes if node.id in inventory.missing_ids]
         notes = [_describe_missing_nodes(session, environment_id, missing_ids)] if missing_ids else []
         if removed_ids := [node.id for node in nodes if node.id in inventory.removed_ids]:
-            notes.append(f"This includes old data of nodes that were removed: {format_names(removed_ids)}.")
+            notes.append(f"The result includes old data of removed nodes: {format_names(removed_ids)}.")
         yield StoredNodes(
             client,
             changes.require_environment(client, environment_id),
@@ -67,10 +67,10 @@ def _describe_missing_nodes(session: Session, environment_id: int, node_ids: Seq
     # Imported lazily, because the module loads the clients for every kind of node source.
     from configdb_sync.api.wiring.sources import can_forget_nodes
 
-    note = f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
+    note = f"The result includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
     if can_forget_nodes(session, environment_id):
         return f"{note} To drop removed nodes, see `configdb-sync node forget --env {environment_id}`."
-    return f"{note} Check that those nodes are running. Removed nodes can be dropped only if Nailgun is configured."
+    return f"{note} Check that those nodes are running. To drop the data of removed nodes, first configure Nailgun."
 
 
 def look_up_key(

@@ -110,7 +110,7 @@ def parse_health_timeout(timeout: str | timedelta | None) -> float:
     if span.total_seconds() < MAX_WAIT_SECONDS:
         raise SettingsError(
             f"`health_timeout` is {timeout}, which is less than the minimum of {MAX_WAIT_SECONDS:.0f} seconds",
-            hint="give 3m or more, or leave it out",
+            hint="give a longer time, such as 3m, or leave it out",
         )
     return span.total_seconds()
 
@@ -150,8 +150,8 @@ def deploy(
         open_batch = target.transactions.journal.load().open_batch
         if request.options.is_noop and open_batch and not open_batch.is_noop:
             raise SettingsError(
-                "an interrupted rollout must be finished first, and finishing it may restart services",
-                hint="run `configdb-sync deploy` without `noop`",
+                "`noop` cannot be used until the interrupted rollout is finished",
+                hint="to finish it, run `configdb-sync deploy` without `noop`; this may restart services",
             )
         masker = _load_masker(session, request.environment_id)
         node_services = provider.get_services(session)

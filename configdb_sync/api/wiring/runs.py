@@ -247,7 +247,7 @@ class SyncJob:
                 summary = refresh_deployments(self._session, environment_id)
             else:
                 with open_tracker(self._session, environment_id) as tracker:
-                    summary = tracker.summarize("the sync was too close to its time limit to query Nailgun")
+                    summary = tracker.summarize("the sync did not have enough time left to query Nailgun")
         return summary
 
     def report_missed_stages(self) -> None:

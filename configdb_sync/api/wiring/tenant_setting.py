@@ -50,7 +50,7 @@ def _check_owner(session: Session, environment_id: int) -> None:
     if is_new_tenant:
         commands = f"`configdb-sync tenant create {requested_name}` and then {commands}"
     raise SettingsError(
-        f"environment {environment_id} already belongs to tenant {owner.id!r}. The tenant {requested_id!r}"
-        f" from {session.settings.origins['tenant']} applies only to new environments",
+        f"environment {environment_id} already belongs to tenant {owner.id!r},"
+        f" but {session.settings.origins['tenant']} specifies tenant {requested_id!r}",
         hint=f"to change the owner, run {commands}",
     )

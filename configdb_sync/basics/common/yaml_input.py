@@ -141,7 +141,7 @@ class _Loader(yaml.CSafeLoader):
         except InvalidYamlError:
             raise
         except (ValueError, LookupError, AttributeError, TypeError, OverflowError):
-            reason = "the value looks like a number, a date or another type, but is not a valid one"
+            reason = "the value is not valid for its YAML type, such as a date with month 13"
             raise InvalidYamlError(reason, self._find_position(node), "quote the value") from None
 
     def flatten_mapping(self, node: yaml.MappingNode) -> None:

@@ -295,7 +295,7 @@ def hash_anchor(anchor: Anchor) -> str:
     try:
         value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:
-        raise _build_collision_error("a key of an anchor also appears") from None
+        raise _build_collision_error("inside a YAML anchor (&name), the same key also appears") from None
     return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
 
 

@@ -230,7 +230,7 @@ class _ValueBuilder:
             anchor = self.earlier_anchors.get(event.anchor)
             if anchor is None:
                 raise self._build_error(
-                    event, "an unquoted * starts an alias, and this alias refers to an undefined anchor"
+                    event, "an alias (*name) refers to an undefined anchor; text that starts with * needs quotes"
                 )
             self.external_anchors.add(event.anchor)
             self.has_ruby_types = self.has_ruby_types or anchor.has_ruby_types

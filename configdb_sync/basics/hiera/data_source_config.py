@@ -144,7 +144,7 @@ def _parse_entry(entry: Json) -> DataSource:
     source = DataSource(name, path)
     if source.is_family:
         if name != path:
-            raise _build_entry_error(entry, "an entry that ends in '*' cannot have a name that differs from its path")
+            raise _build_entry_error(entry, "an entry that ends in '*' cannot be given a name; write only the path")
         return source
     if "%{" in name:
         raise _build_entry_error(entry, "a path with placeholders needs a name; write it as 'name=path'")

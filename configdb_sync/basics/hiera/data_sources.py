@@ -176,7 +176,7 @@ def map_data_sources_to_files(
             notes[source.name] = str(error)
             continue
         if path in names_by_path:
-            notes[source.name] = f"its file {path} already belongs to {names_by_path[path]} on this node"
+            notes[source.name] = f"its file {path} already belongs to data source {names_by_path[path]} on this node"
         else:
             names_by_path[path] = source.name
     declared_names = frozenset(source.name for source in named_sources)

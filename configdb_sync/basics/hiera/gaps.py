@@ -58,8 +58,8 @@ def describe_lookup_options(layers: Sequence[Layer], keys: Collection[str], merg
     for layer in layers:
         if any(options not in plain_options for options in _select_options(layer.document.get(LOOKUP_OPTIONS), keys)):
             yield (
-                f"the {LOOKUP_OPTIONS} in {layer.name} are ignored, as they are by Fuel's Puppet 3 and by hiera()."
-                " Puppet 4.9 and later apply them to lookup() and class parameters, and might get a different value"
+                f"configdb-sync ignores the {LOOKUP_OPTIONS} in {layer.name}, as Fuel's Puppet 3 does."
+                " Puppet 4.9 and later support them, and might get a different value"
             )
 
 

@@ -157,7 +157,7 @@ def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
         notes += _check_datadir(config.get("yaml"))
     string_levels = [level for level in levels if isinstance(level, str)]
     if len(string_levels) < len(levels):
-        notes.append("levels that are not strings are ignored")
+        notes.append("hierarchy entries that are not strings are ignored")
     hash_merge, merge_notes = _parse_merge_behavior(config)
     return Hierarchy(tuple(string_levels), tuple(notes), hash_merge=hash_merge, merge_notes=tuple(merge_notes))
 
@@ -199,8 +199,8 @@ def _parse_merge_behavior(config: Mapping[str, Json]) -> tuple[MergeStrategy, li
     notes = []
     if behavior == "deep":
         notes.append(
-            "'merge_behavior: deep' is ignored by configdb-sync. Puppet might read a different value,"
-            " because this setting makes hiera_hash prefer lower-priority files"
+            "configdb-sync ignores 'merge_behavior: deep',"
+            " so Puppet's hiera_hash might return a different value, from a lower-priority file"
         )
     if config.get("deep_merge_options"):
         notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")

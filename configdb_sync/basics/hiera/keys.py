@@ -65,7 +65,7 @@ def parse_option_key(text: str) -> KeyPath | None:
             return CONFIGURATION_KEY, resource_type, match["title"], match["parameter"] or "value"
     if long_form := _suggest_long_form(match["file"], match["title"], match["parameter"] or "value"):
         raise SettingsError(
-            f"{match['file']} does not support the FILE:SECTION/OPTION syntax, because its options cannot be checked",
+            f"the FILE:SECTION/OPTION syntax is not supported for {match['file']}",
             hint=long_form,
         )
     # Require a high similarity, because the common `.conf` suffix makes any two short file names look similar.
@@ -75,7 +75,7 @@ def parse_option_key(text: str) -> KeyPath | None:
         f"{match['file']} is not a known configuration file",
         hint=f"{advice}for another file, write the key as configuration.TYPE.SECTION/OPTION.value."
         " TYPE is the file's Puppet resource type, usually SERVICE_config."
-        " Keys in this form are not checked, so select only nodes that have the file",
+        " Select only nodes that have the file, because configdb-sync does not check this",
     )
 
 

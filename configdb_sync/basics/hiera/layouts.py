@@ -47,7 +47,7 @@ def detect_layout(paths: Collection[str]) -> Layout:
         missing_path = next(path for path in Layout.FUEL10.base_files if path not in paths)
         raise NodeError(f"/etc/hiera has {existing_paths[0]} but no {missing_path}", hint=_RESTORE_HINT)
     raise NodeError(
-        "no base file in /etc/hiera: expected astute.yaml, or node.yaml and cluster.yaml", hint=_RESTORE_HINT
+        "no base file in /etc/hiera: expected astute.yaml, or both node.yaml and cluster.yaml", hint=_RESTORE_HINT
     )
 
 

@@ -264,7 +264,7 @@ def parse_writable_paths(value: Any) -> tuple[str, ...]:
 def _check_writable_path(path: str) -> None:
     segments = path.split("/")[1:]
     if not path.startswith("/") or set(segments) & {"", ".", ".."}:
-        raise ValueError(f"{path[:60]!r} is not a normalized absolute path")
+        raise ValueError(f"{path[:60]!r} must be an absolute path without '.' or '..' segments or extra slashes")
     *directories, file_name = segments
     if directories:
         file_name = file_name.replace(ROLE_PLACEHOLDER, "", 1)

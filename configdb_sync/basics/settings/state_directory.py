@@ -158,7 +158,7 @@ def open_state(path: Path) -> StateDirectory:
         ) from error
     if directory_stat.st_uid != os.geteuid():
         raise StateError(
-            f"the state directory {path} belongs to user {directory_stat.st_uid}, not to {os.geteuid()}",
+            f"the state directory {path} belongs to user {directory_stat.st_uid}, but you are user {os.geteuid()}",
             hint="run as the directory's owner, or choose another directory with --state DIR",
         )
     mode = stat.S_IMODE(directory_stat.st_mode)

@@ -54,10 +54,9 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
         )
     show_message(
         "The next sync or deployment applies the overrides in the backup, including any old passwords."
-        " Keys that were first overridden after the backup keep their current values on the nodes."
+        " If a key is overridden on a node but not in the backup, it keeps its current value."
         " Run `configdb-sync plan` to list those keys, and then choose whether to keep or revert them."
-        " Tokens that were replaced after the backup are"
-        " valid again."
+        " The tokens in the backup are valid again, even if you have replaced them."
     )
     show_message(
         "If you use the systemd services, run `configdb-sync admin services apply` so that they use the restored data."
@@ -69,4 +68,4 @@ def _show_external_database_hints(manifest: BackupManifest, action: str, suggest
     """Explain how to back up or restore the PostgreSQL databases, which a backup file does not contain."""
     for name, url in manifest.external_databases.items():
         label = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
-        show_message(f"The {label} at {url} was not {action}. For that database, use `{suggested_command}`.")
+        show_message(f"The {label} at {url} was not {action}. Run `{suggested_command}` separately.")

@@ -36,8 +36,8 @@ def create_key(file: Path) -> None:
     show_message(f"Created {file.absolute()} with key {key_id}.")
     show_message("Keep a copy in a safe place: backups do not include the key, and a lost key cannot be recovered.")
     show_message(
-        f'Next, add the line "key_file: {file.absolute()}" to the settings file (by default {DEFAULT_FILE}), or set'
-        " CONFIGDB_SYNC_KEY_FILE. If you use the systemd services, the variable is not enough: add the line and run"
+        f'Next, add the line "key_file: {file.absolute()}" to the settings file (by default {DEFAULT_FILE}).'
+        " If you use the systemd services, also run"
         " `configdb-sync admin services apply`. Finally, run `configdb-sync admin encryption convert`."
     )
 
@@ -95,7 +95,7 @@ def convert(session: Session, *, to_clear: bool) -> None:
             show_message(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
     for path in () if to_clear else session.state.list_kept_directories():
         show_message(
-            f"{path} contains old databases that a restore replaced. This command did not encrypt them, so delete them."
+            f"Delete {path}. It contains old databases from before a restore, which this command did not encrypt."
         )
     if not to_clear:
         show_message("Names, times, authors, reasons, tenant metadata and status details are never encrypted.")
@@ -112,8 +112,8 @@ def convert(session: Session, *, to_clear: bool) -> None:
 @click.option(
     "--force",
     is_flag=True,
-    help="Drop the key even if a database is missing, empty or not encrypted,"
-    " which can mean that the wrong database was checked.",
+    help="Drop the key even if a database is missing, empty or not encrypted."
+    " First check that your settings point to the right databases.",
 )
 @with_session(*STATE_SETTINGS)
 def drop_key(session: Session, *, key_id: str, force: bool) -> None:

@@ -46,7 +46,7 @@ def hiera_backend() -> None:
     default="mcollective",
     show_default=True,
     metavar="mcollective|DIR",
-    help="Access the nodes over MCollective, or use a directory that contains each node's files.",
+    help="Where to find the nodes' files: on the nodes (mcollective), or in a local directory.",
 )
 @selection_options
 @click.option("--dry-run", is_flag=True, help="Only show what would be removed.")

@@ -131,8 +131,7 @@ class ConfigDBClient:
         """
         if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
-                f"cannot delete component {component_id}: {self.base_url} cannot guarantee that the component is empty,"
-                " so a data source that another client has just added could be lost",
+                f"cannot delete component {component_id} safely: {self.base_url} does not check that it is empty",
                 hint="leave the component in place; an empty one is harmless",
             )
         try:
@@ -313,7 +312,9 @@ class ConfigDBClient:
 
         def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
             if current.levels != tuple(level_names[: len(current.levels)]):
-                raise ConflictError(f"cannot {action}: levels can only be appended to {list(current.levels)}")
+                raise ConflictError(
+                    f"cannot {action}: the list must start with the existing levels {list(current.levels)}"
+                )
             return None if len(current.levels) == len(level_names) else {"hierarchy_levels": list(level_names)}
 
         return self._patch_environment(environment.id, build_patch, action)

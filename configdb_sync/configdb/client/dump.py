@@ -269,7 +269,7 @@ def _iter_level_paths(client: ConfigDBClient, environment: StoredEnvironment) ->
             parent_path = (*parent_path, (level, level_values[0]))
         elif level != environment.levels[-1] and any(values_by_level.values()):
             raise ConfigDBError(
-                f"environment {environment.id} has no value for level {level}, so the levels below it cannot be read"
+                f"level {level} of environment {environment.id} has no entries, so the levels below it cannot be read"
             )
 
 

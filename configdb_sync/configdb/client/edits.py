@@ -93,7 +93,7 @@ def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[
             new_block: Json = _set_nested(overrides[top_key], subpath, get_value(base, path), path)
         except NoSuchKeyError:
             raise NotOverriddenError(
-                f"{top_key} is overridden as a whole, with a value that cannot contain {format_key(path)}",
+                f"{top_key} is overridden as a whole, so {format_key(path)} cannot be restored separately",
                 hint=f"remove the override of the key {format_key((top_key,))} instead",
             ) from None
     elif has_key(base, path):

@@ -216,7 +216,7 @@ def write_document(
     current = StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
         raise StaleETagError(
-            f"the stored {kind} do not match the precondition header of the request", etag=current.digest
+            f"the stored {kind} do not satisfy the If-Match or If-None-Match header", etag=current.digest
         )
     content = transform(current)
     if current.version > 0 and content.digest == current.digest:

@@ -111,8 +111,8 @@ def check_revertible(request: ConfigDBRequest, connection: Connection, environme
         data_source, ledger = _locate_ledger(connection, environment_id, path)
         if ledger.version and data_source != BOOKKEEPING_DATA_SOURCE:
             raise DataConflictError(
-                "earlier versions of this node's overrides cannot be restored, because any values that rules had set"
-                " in them would come back as raw overrides; PUT the keys that you need instead"
+                "cannot revert this node's overrides, because keys set by rules"
+                " would come back as raw overrides; PUT the keys that you need instead"
             )
 
 

@@ -47,7 +47,7 @@ class OpenBatch:
         if self.is_rolling_back:
             return "the rollback of a batch was not finished, so services may be down"
         if self.batch.is_direct:
-            return "a batch of options was neither checked nor rolled back, so services may be down"
+            return "a change to service options was neither checked nor rolled back, so services may be down"
         name = "a transaction" if self.id is None else f"transaction {self.id}"
         risk = "" if self.is_noop else ", so services may be down"
         if self.has_saved_changes:

@@ -208,9 +208,9 @@ def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
     ((node_id, keys),) = batch.keys.items()
     if programs := _list_readers(keys) & rollout.health.list_unstable_programs(node_id):
         raise RolloutFailedError(
-            f"node {node_id} could not test the change as a canary, because {format_names(sorted(programs))} was"
+            f"the change could not be tested on node {node_id}, because {format_names(sorted(programs))} was"
             " already unstable there",
-            hint=f"to use the next node as the canary, {RETRY_HINT}",
+            hint=f"to test it on the next node, {RETRY_HINT}",
         )
 
 

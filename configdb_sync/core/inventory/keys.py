@@ -45,7 +45,7 @@ def parse_key(key: str | Sequence[str]) -> KeyPath:
     if not 0 < len(path) <= _MAX_SEGMENTS:
         raise SettingsError(f"the key has {len(path)} segments", hint=f"use 1 to {_MAX_SEGMENTS} segments")
     if not all(isinstance(segment, str) and is_valid_unicode(segment) and "\0" not in segment for segment in path):
-        raise SettingsError(f"the key {key!a} is not UTF-8 text without NUL characters", hint=_SYNTAX_HINT)
+        raise SettingsError(f"the key {key!a} contains a NUL character or is not UTF-8 text", hint=_SYNTAX_HINT)
     return path
 
 

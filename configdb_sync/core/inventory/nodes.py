@@ -237,7 +237,8 @@ class Inventory:
             if level != self.addresses.node_level and (level, value) not in node.levels:
                 actual_levels = ",".join(map("=".join, node.levels))
                 raise SettingsError(
-                    f"node {node.id} is not in {level}={value}", hint=f"the node's levels are {actual_levels}"
+                    f"node {node.id} does not have the level {level}={value}",
+                    hint=f"the node's levels are {actual_levels}",
                 )
         return node.levels
 

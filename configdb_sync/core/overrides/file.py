@@ -185,8 +185,8 @@ def _build_structure_error(error: Exception) -> InvalidFileError:
 def _convert_openstack_config(config: OpenStackConfig, path: Path | None) -> OverridesFile:
     if not config.values:
         raise InvalidFileError(
-            "the file is neither an overrides file (with `version` and `overrides`) nor an openstack-config file with"
-            " a service option"
+            "the file sets nothing: an overrides file needs `version` and `overrides`, and an openstack-config file"
+            " needs a service option"
         )
     name = f"openstack-config:{path.name if path else '-'}"
     check_name(name)

@@ -110,7 +110,7 @@ class FileEdit:
         ]
         if conflicts:
             raise TakeoverError(
-                f"the file has a different value or data source for {format_names(conflicts)}",
+                f"the file would change the value or data source of {format_names(conflicts)}",
                 hint="use `force` to replace the existing rules, and `dry_run` to preview the change",
             )
 

@@ -132,7 +132,7 @@ class Ledger:
 
     @property
     def blocks(self) -> frozenset[BlockDigest]:
-        """All rendered blocks, including blocks whose write may not have finished."""
+        """All rendered blocks, including those that may not have been written to ConfigDB yet."""
         return self.rendered | self.pending
 
     @property

@@ -155,7 +155,7 @@ def find_reference_warnings(query: OptionQuery, facts: OptionFacts, masker: Mask
         )
     if is_suspect:
         message = (
-            f"a $ in the value of {format_option(query)} does not seem to refer to an option,"
+            f"a $ in the value of {format_option(query)} seems to refer to an unknown option,"
             f" so {file.project} would fail when it uses the value; write $$ for a dollar sign"
         )
         yield OverrideWarning(WarningKind.INTERPOLATED, key, message)

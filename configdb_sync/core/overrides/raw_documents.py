@@ -289,7 +289,7 @@ class RawEditor(RawDocuments):
         notes = []
         if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
             notes.append(
-                "The next sync overwrites a node's values."
+                "The next sync overwrites this edit with the values from the node's file."
                 " For a lasting change, use `configdb-sync override set KEY=VALUE --node NODE`."
             )
         return RawResult(

@@ -285,7 +285,7 @@ def _check_nothing_is_dropped(node_data: Iterable[NodeData], address: DocumentAd
         is_below = data.node.levels[: len(address.levels)] == address.levels
         if is_below and key[0] in data.values.get(address.data_source, {}):
             raise SettingsError(
-                f"a raw override of {format_key(key)} at {address.level_text} would remove the rest of"
+                f"a raw override of {format_key(key)} at {address.level_text} would hide every other key in"
                 f" {format_key(key[:1])} from the nodes, because ConfigDB replaces entire top-level keys",
                 hint="give the whole top-level key, or use `configdb-sync override set KEY=VALUE --all`",
             )

@@ -68,6 +68,6 @@ def _list_raw_overrides(view: OverrideView, node_id: str) -> list[RawAddress]:
 def _format_raw_overrides_warning(addresses: Sequence[RawAddress]) -> str:
     keys = format_names(f"{address.key} in {address.data_source}" for address in addresses)
     return (
-        f"raw overrides are not moved: {keys};"
+        f"these raw overrides are not moved: {keys};"
         " set the keys that the new node needs with `configdb-sync override set KEY=VALUE --node NODE`"
     )

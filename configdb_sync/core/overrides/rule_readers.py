@@ -98,7 +98,7 @@ def _describe_missing_reader(key: KeyPath, reader_map: ReaderMap) -> str:
     if other_tasks := [task for task in list_reading_tasks(reader_map, key, None) if task != GLOBALS_TASK]:
         parts.append(f"tasks of other roles may read it: {format_names(other_tasks)}")
     elif reader_map.find_readers(key, None):
-        parts.append("Fuel's globals task may read it, but no task is known to use the values computed from it")
+        parts.append("Fuel's globals task may read it, but no other task is known to use the result")
     elif inputs:
         parts.append(f"Fuel's globals task computes it from {' and '.join(inputs)}")
     if reader_map.unscanned:

@@ -51,7 +51,7 @@ RENDER_COMMENT = "rendered from override rules"
 def check_rules_exist(rule_set: RuleSet, ledger: Ledger) -> None:
     """Raise ``DamagedRulesError`` if a node has rendered blocks but there is no rules document."""
     if rule_set.revision == 0 and ledger.needs_rules:
-        raise DamagedRulesError("the rules document is missing from ConfigDB, but overrides were rendered from it")
+        raise DamagedRulesError("the rules document is missing from ConfigDB, although nodes still use its rules")
 
 
 @dataclass(frozen=True)

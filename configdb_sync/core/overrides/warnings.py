@@ -44,7 +44,7 @@ CHANGED_LIST_HINT = (
     "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
     " new value or reason"
 )
-_GLOBALS_HINT = "the deploy command runs this task when you use it on the Fuel master"
+_GLOBALS_HINT = "on the Fuel master, the deploy command runs this task for you"
 
 
 class WarningKind(StrEnum):
@@ -145,9 +145,8 @@ def find_blocked_change_warnings(rendering: Rendering) -> Iterator[OverrideWarni
     for address in rendering.unstoppable:
         message = (
             f"the raw override of {format_key([address.key])} {address.location} contains a value that failed in a"
-            " deployment. This override cannot be blocked, so Fuel's next deployment would use that value. Remove the"
-            " raw override with `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the"
-            " environment level)"
+            " deployment. Fuel's next deployment would use that value again. Remove the raw override with"
+            " `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the environment level)"
         )
         yield OverrideWarning(WarningKind.FAILED, (address.key,), message, address.levels, address.data_source)
 
@@ -320,7 +319,9 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
         yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
     for rule in rendering.rules:
         for source in sorted(find_hidden_list_sources(rendering, rule)):
-            message = f"Fuel has changed a list that the rule on {format_key(rule.key)} replaces; {CHANGED_LIST_HINT}"
+            message = (
+                f"Fuel has changed a list, but the rule on {format_key(rule.key)} hides the change; {CHANGED_LIST_HINT}"
+            )
             yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
     for copy in find_stale_copies(ledger.copied, rendering.effective):
         message = (

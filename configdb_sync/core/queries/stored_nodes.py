@@ -80,7 +80,7 @@ class StoredNodes:
                 node_ids_by_gap[description].append(node.node)
             yield node
         self.notes += [
-            f"This may be incomplete for node {format_names(node_ids)}: {description}."
+            f"The result may be incomplete for node {format_names(node_ids)}: {description}."
             for description, node_ids in node_ids_by_gap.items()
         ]
         if self.file_warning:
@@ -194,7 +194,7 @@ def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSett
     if format_key(key) in suggestions:
         hint = "the key exists, but a higher-priority file hides it; try `merge=deep`, or `explain`"
     elif get_option_title(key) and not suggestions:
-        hint = "Hiera has a service option only while it is overridden; read its value in the file on the node"
+        hint = "only overridden service options are in Hiera; look in the service's configuration file on the node"
     return MissingKeyError(f"{message} {format_key(key)}", hint=hint)
 
 

@@ -83,7 +83,7 @@ def apply_policy_to_report(
 
 
 def may_cause_wrong_values(problem: ConfigDBSyncError, node: NodeReport, stage: Stage) -> bool:
-    """Return whether Puppet on a node could read wrong values if the deployment continued despite a problem (F8)."""
+    """Return whether ``problem`` could cause Puppet to read wrong values on the node (F8)."""
     plan = node.plan
     # The Hiera backend is off from the start of a deployment until the `main` stage has finished.
     reads_configdb = plan.uses_hiera_backend and stage is not Stage.PRE
@@ -165,7 +165,7 @@ def _describe_uploaded_edits(report: Report) -> Iterator[tuple[str, str]]:
     for node in report.nodes:
         for change in node.plan.changes:
             if change.node_changes and change.data_source in node.uploaded_sources:
-                warning = f"{change.path}: the file was changed outside this deployment, and the changes were uploaded"
+                warning = f"{change.path}: the file was changed outside this deployment, and was uploaded to ConfigDB"
                 yield node.plan.node, warning
 
 

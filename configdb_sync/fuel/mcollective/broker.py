@@ -349,7 +349,7 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_id
             if not _wait_for_echo(connection, body, settings.limits.connect_timeout, clock):
                 exchange = f"{settings.signer.collective}_{exchange_kind}"
                 raise BusError(
-                    f"broker {host} accepted a message for {exchange} but did not deliver it in time",
+                    f"broker {host} accepted a test message for {exchange} but did not deliver it in time",
                     hint=f"check the exchange {exchange} and the permissions of user {host.user!r}",
                     phase="call",
                 )

@@ -238,7 +238,7 @@ def _parse_seconds(value: RubyValue) -> int:
     if value is None:
         return 0
     if isinstance(value, bool) or not isinstance(value, int):
-        raise MarshalError(f"expected a time as an Integer, got {describe_type(value)}")
+        raise MarshalError(f"expected an Integer number of seconds, got {describe_type(value)}")
     return value
 
 
@@ -248,7 +248,7 @@ def _parse_filters(value: RubyValue) -> dict[str, list[str]]:
     filters = {}
     for filter_type, conditions in to_dict(value).items():
         if not isinstance(conditions, list):
-            raise MarshalError(f"expected a filter as an Array, got {describe_type(conditions)}")
+            raise MarshalError(f"expected an Array of filter conditions, got {describe_type(conditions)}")
         # Skip fact filters, which are Hashes. We neither create nor apply them.
         filters[filter_type] = [to_text(condition) for condition in conditions if isinstance(condition, String)]
     return filters

@@ -229,8 +229,8 @@ class NailgunClient:
             raise NailgunResponseError(f"GET {self._url}/api/nodes returned 404", hint=_ADDRESS_HINT)
         if other_ids := sorted(listed_ids.difference(node_ids)):
             raise NailgunResponseError(
-                f"Nailgun's responses disagree: one lists node {format_names(other_ids)} in environment {env}, and"
-                " another does not",
+                f"Nailgun returned two different node lists for environment {env}: only the second includes"
+                f" node {format_names(other_ids)}",
                 hint=StaleResponseError.hint,
             )
 

@@ -118,7 +118,7 @@ class NailgunNodeList:
             )
         if node_ids != (uid,):
             raise NodeError(
-                f"{environment_label} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
+                f"{environment_label} lists {fqdn} with ID {' and '.join(node_ids)}, but the node's uid fact is {uid}",
                 hint="the node was not changed; check whether its Hiera files are left over from a node that was"
                 " replaced",
             )

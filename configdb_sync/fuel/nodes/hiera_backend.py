@@ -151,7 +151,7 @@ def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalR
         )
     if request.explicit_nodes:
         return NodeError(
-            f"the node belongs to environment {environment}",
+            f"the node belongs to environment {environment}, not {request.environment}",
             hint="the node was not changed; check the node ID and the environment",
             node=node_id,
         )

@@ -242,7 +242,7 @@ def check_over_bus(rpc: Rpc, node_ids: Sequence[str], *, timeout: float, now: Ca
     for outcome in Agents(rpc, timeout).upload(_PROBE_PATH, b"never written", reachable_ids, overwrite=False):
         if not isinstance(outcome, ErrorReply) or outcome.code != _ABORTED_STATUS:
             error = get_agent_error(outcome) or NodeError(
-                "the agent accepted a test upload that it should have rejected, because the target already exists",
+                "it should have rejected a test upload to an existing path, but reported success",
                 node=outcome.identity,
             )
             error.message = f"the {UPLOAD_AGENT} agent is not working: {error.message}"

@@ -201,10 +201,7 @@ def check_removable(file: NodeFile) -> None:
     configdb-sync removes only files that it created, and it did not create the symlink.
     """
     if file.target != f"{HIERA_DIR}/{file.path}":
-        raise NodeFileError(
-            f"the path resolves to {file.target} through a symlink, which configdb-sync did not create; only files"
-            " that configdb-sync created can be removed"
-        )
+        raise NodeFileError(f"the file was not removed, because its path resolves to {file.target} through a symlink")
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
@@ -280,7 +277,7 @@ def build_changed_error() -> FileChangedError:
 def build_already_exists_error() -> FileChangedError:
     """Return the error for a file that appeared just before we tried to create it."""
     return FileChangedError(
-        "the file was created by someone else after the node was read", hint="run the command again"
+        "the file was created by someone else while this command was running", hint="run the command again"
     )
 
 
@@ -288,7 +285,7 @@ def build_hard_link_error(link_count: int) -> NodeFileError:
     """Return the error for a file with several hard links."""
     return NodeFileError(
         f"the file has {link_count} hard links, and replacing it would leave the other links with the old content",
-        hint="if that is acceptable, copy the file, then move the copy over the original",
+        hint="to detach it from the other links, copy the file, then move the copy over the original",
     )
 
 

@@ -57,8 +57,8 @@ def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/
     for needed_path, mode in modes.items():
         if not _has_permission(needed_path.stat(), mode):
             raise SettingsError(
-                f"{problem}, because permission is denied. The service runs as root, but systemd drops its"
-                " capabilities, so it cannot bypass file permissions",
+                f"{problem}, because permission is denied. File permissions apply to the service even though it"
+                " runs as root",
                 hint=f"give the root user or the root group access to {needed_path}",
             )
 

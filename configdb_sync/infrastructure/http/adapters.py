@@ -199,6 +199,6 @@ def _find_https_origin(url: str, response: requests.Response) -> str | None:
     if origin is None and response.status_code != 308 and location.lower().startswith("https:"):
         response.close()
         raise UnsafeRedirectError(
-            f"the redirect to {redact_url(location)[:120]} was not followed, and no secret was sent"
+            f"the redirect to {redact_url(location)[:120]} was not followed, because it could expose your credentials"
         )
     return origin

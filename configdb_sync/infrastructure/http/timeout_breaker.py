@@ -35,7 +35,7 @@ class TimeoutBreaker:
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``. After a timeout, this raises ``UnavailableError``, which is never retried."""
         if self.has_timed_out.is_set():
-            raise UnavailableError(f"a request to {self.base_url} has timed out, so this run skips further requests")
+            raise UnavailableError(f"the request was not sent, because an earlier request to {self.base_url} timed out")
         started_at = self.monotonic()
         try:
             response = self.transport.send(request)

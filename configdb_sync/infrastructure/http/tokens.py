@@ -1,4 +1,7 @@
-"""Sources of authentication tokens, which renew a token after it is rejected (RUN-06). Errors never show a token."""
+"""Provide authentication tokens for HTTP requests (RUN-06).
+
+If a server rejects a token, the token source tries to obtain a new token. Error messages never contain a token.
+"""
 
 from __future__ import annotations
 

@@ -102,7 +102,7 @@ class KeystoneSession:
             raise ConfigDBError(
                 f"the catalog of Keystone {self.display_url} has several {interface} endpoints of type {service_type}"
                 f"{f' in region {region}' if region else ''}: {', '.join(endpoints.values())}",
-                hint="choose the region (OS_REGION_NAME, Region in the plugin's settings),"
+                hint="choose a region with OS_REGION_NAME or the plugin's 'Keystone region' field,"
                 " or give ConfigDB's address (--configdb URL)",
             )
         return next(iter(endpoints), None)
@@ -257,7 +257,7 @@ def _load_plugin(cloud: clouds.Cloud) -> BaseIdentityPlugin:
         raise SettingsError(f"the Keystone credentials are missing {names}", hint=_CREDENTIALS_HINT) from None
     if not isinstance(plugin, BaseIdentityPlugin):
         raise SettingsError(
-            f"auth type {cloud.auth_type!r} has no service catalog in which to look up ConfigDB",
+            f"cannot look up ConfigDB's address, because auth type {cloud.auth_type!r} provides no service catalog",
             hint="use --configdb URL with a token file",
         )
     return plugin
@@ -359,10 +359,7 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
     message, hint = f"Keystone {url} cannot be used: {type(error).__name__}", "check OS_AUTH_URL"
     if isinstance(error, exceptions.DiscoveryFailure):
         message = f"Keystone {url} offers no version of the API that supports these credentials"
-        hint = (
-            "check OS_AUTH_URL; Keystone v2.0 has no domains, so to use it, unset all domain variables except"
-            " OS_DEFAULT_DOMAIN_*"
-        )
+        hint = "check OS_AUTH_URL; if you use Keystone v2.0, unset all domain variables except OS_DEFAULT_DOMAIN_*"
     elif isinstance(original_error := getattr(error, "original", None), UnsafeRedirectError):
         message, hint = f"Keystone {url}: {original_error}", "use Keystone's direct https URL"
     elif _is_non_keystone_response(error):

@@ -207,9 +207,7 @@ def _iter_ineffective_rules(
                     f"{attribute!r} has no effect in rule {name!r}, because it is not a caller attribute; {advice}",
                 )
     for line_number, name in _iter_rules_that_admit_tenants(TENANTLESS_RULES, checks_by_rule, line_numbers):
-        reason = (
-            f"the URLs that it protects contain no tenant ID to compare with the caller's; {_PUBLIC_ENDPOINT_ADVICE}"
-        )
+        reason = f"the rule applies to URLs that contain no tenant ID; {_PUBLIC_ENDPOINT_ADVICE}"
         yield line_number, f"{OWN_TENANT_RULE!r} has no effect in rule {name!r}, because {reason}"
 
 
@@ -225,9 +223,9 @@ def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mappin
     """Return why an entry of the policy file is invalid, or None if it is valid."""
     if rule_name.startswith("public:") and rule_name not in default_checks:
         public_rules = ", ".join(repr(name) for name in default_checks if name.startswith("public:"))
-        return f"unknown rule {rule_name!r}; tenants can only read, and the public rules are {public_rules}"
+        return f"unknown rule {rule_name!r}. The public endpoint is read-only; its policy rules are {public_rules}"
     if ":" in rule_name and rule_name not in default_checks:
-        return f"unknown rule {rule_name!r}; the names of custom rules must not contain a colon"
+        return f"unknown rule {rule_name!r}; check the spelling, or if it is a custom rule, name it without a colon"
     if not check_string.strip():
         return f"rule {rule_name!r} is empty; use '@' to allow everyone or '!' to allow no one"
     problem = _find_evaluation_problem(check_string)

@@ -58,12 +58,12 @@ _READER = "rule:reader"
 _READER_OR_NODE = "rule:reader or rule:node"
 
 _ROUTE_RULES = (
-    ("admin:list_tenants", _OPERATOR, "List the tenants, including those that can be recovered."),
+    ("admin:list_tenants", _OPERATOR, "List the tenants, including deleted tenants that can still be recovered."),
     ("admin:get", _OPERATOR, "Read any tenant, its environments and its data sources."),
     (
         "admin:get_values",
         _OPERATOR,
-        "Read the values of a data source, including passwords. Also read node status, and search.",
+        "Read the values of a data source, including passwords. Also covers the node details and the search function.",
     ),
     (
         "admin:get_status",
@@ -101,7 +101,7 @@ _ROUTE_RULES = (
         ConfigDBRule.BOOKKEEPING,
         _READER,
         "Access the 'bookkeeping' data source, which holds the sync records and every tenant's override rules. This"
-        f" is an additional check: to read those values, for example, a caller must also pass '{ConfigDBRule.GET}'.",
+        f" policy rule is checked in addition to the usual one for the request, such as '{ConfigDBRule.GET}'.",
     ),
     (
         ConfigDBRule.CHANGE_DOCUMENT,
@@ -129,8 +129,9 @@ def build_default_rules(admin_role: str = "admin", read_role: str | None = None)
         (
             "operator_project",
             "is_operator_project:True",
-            "A caller whose token comes from one of the service's token files, or is scoped to the service's own"
-            " project or one of --operator-projects. Add this rule to every role check, as in 'rule:operator_project"
+            "A caller with a Keystone token for the service's own project or for a project in --operator-projects."
+            " Tokens from the service's token files also match."
+            " Add this rule to every role check, as in 'rule:operator_project"
             " and role:admin'. By itself, 'role:admin' also matches the admin of a tenant's project.",
         ),
         (OPERATOR_RULE, _build_role_check(admin_role), "An operator of all tenants (--admin-role, --write-role)."),

@@ -106,8 +106,8 @@ def erase_deleted_rows(database: Database) -> None:
         if database.is_postgresql or _try_erase_in_sqlite(database):
             return
     raise StateError(
-        f"the deleted rows of {database.description} were not erased, because the database is in use"
-        " or its disk is full",
+        f"data was deleted from {database.description} but not erased from the disk, because the database is in use"
+        " or the disk is full",
         hint="run `configdb-sync tenant repair`",
     )
 
@@ -179,5 +179,6 @@ def _try_rewrite(connection: Connection, table_name: str) -> bool:
 
 def _build_error(database: Database, reason: str) -> EncryptionKeyError:
     return EncryptionKeyError(
-        f"{database.description} was converted, but its old contents were not erased: {reason}", hint=_RETRY_HINT
+        f"{database.description} was converted, but the old copy of its data was not erased from the disk: {reason}",
+        hint=_RETRY_HINT,
     )

@@ -245,7 +245,7 @@ def _build_row(
             node_state = SyncState.BUILD
         else:
             node_state = SyncState.ERROR
-            problems += (Problem(None, f"run {awaited_run.id} died before it finished this node"),)
+            problems += (Problem(None, f"run {awaited_run.id} died before it finished syncing this node"),)
     failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
     if node_state is None and None in failed_sources:
         node_state = SyncState.ERROR

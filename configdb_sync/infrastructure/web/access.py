@@ -143,7 +143,7 @@ def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
     message = f"the policy rule {str(rule)!r} does not allow user {caller.name!r} to make this request"
     if caller.user_id is not None and not caller.is_operator_project:
         message += (
-            "; the default policy counts a user's roles only if the token is scoped to an operator project or the"
+            "; the default policy ignores a user's roles unless the token is scoped to an operator project or the"
             " service project"
         )
     return http_error(403, message)

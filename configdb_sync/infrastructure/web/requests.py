@@ -184,7 +184,7 @@ class Preconditions:
     def check(self, *etags: str) -> None:
         """Raise ``HTTPError`` 412 unless both conditions are met. Pass no ETags for a missing resource."""
         if not self.are_met(*etags):
-            raise http_error(412, "precondition failed: the resource was changed or created in the meantime")
+            raise http_error(412, "precondition failed: the resource's ETag does not satisfy If-Match or If-None-Match")
 
 
 def read_preconditions(environ: Environ) -> Preconditions:

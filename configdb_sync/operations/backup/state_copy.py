@@ -250,8 +250,8 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
             continue
         if name not in files.databases:
             raise StateError(
-                f"the backup contains {name}, but it can only be restored to a local file, and the settings place"
-                f" that database at {files.external_databases[name]}",
+                f"{name} can only be restored to a local file, but its database URL"
+                f" is set to {files.external_databases[name]}",
                 hint="unset that database's URL and restore again, or copy the data with the database's own tools",
             )
         url = files.build_url(staged_paths[name])

@@ -79,7 +79,7 @@ def check_tenant_authentication(credentials: Cloud | None, master_hosts: Collect
         "warning",
         f"tenants log in to Fuel's Keystone at {host}, which is unsafe because Nailgun treats every user"
         " of that Keystone as an administrator",
-        "set services.tenants.tenant_tokens to true, give each tenant its token, and delete their users in Keystone",
+        "set services.tenants.tenant_tokens to true, give each tenant its token, and delete its Keystone users",
     )
 
 

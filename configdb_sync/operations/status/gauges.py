@@ -29,13 +29,13 @@ GAUGES = {
     "last_run_nodes_failed": "Nodes that failed in the last finished run",
     "watch_timestamp_seconds": "End time of the last watch cycle",
     "watch_complete_timestamp_seconds": (
-        "End time of the last watch cycle that completed its comparison of the nodes with ConfigDB"
+        "End time of the last watch cycle that finished comparing the nodes with ConfigDB"
     ),
     "watch_success": (
         "Whether the last watch cycle succeeded. A cycle that is skipped because a sync is running counts as a success"
     ),
     "findings": "Open findings",
-    "failed_value_info": "One series (always 1) for each override value that failed and is blocked on a node",
+    "failed_value_info": "One series (always 1) for each override value that is blocked because its rollout failed",
     "nodes": "Nodes in the environment",
     "nodes_failed": "Nodes whose last sync or check failed",
     "keys_drifted": "Keys that were changed on a node since its last sync",
@@ -43,7 +43,7 @@ GAUGES = {
     "overrides_without_effect": "Rules that have no effect on some of their nodes, and raw overrides with no effect",
     "overrides_expired": "Expired rules whose value is still on a node",
     "overrides_expiring": "Rules that expire soon",
-    "keys_pending": "Overridden keys that were not yet synced as of the last sync or watch cycle, counted per node",
+    "keys_pending": "Overridden keys waiting for a sync, counted per node. Updated by each sync or watch cycle",
     "keys_synced": "Overridden keys that are synced but may not be deployed yet, counted per node",
     "deployment_known": "Whether the deployment state of the overridden keys is known",
     "keys_deployed": "Overridden keys that were deployed after their sync, counted per node",

@@ -2,8 +2,8 @@
 
 A session cookie is accepted only for viewing pages, and signing out revokes it. There are two kinds of cookie:
 
-- With ``--auth token``, the cookie is signed with the token but does not contain it. A stolen cookie therefore gives
-  read access for a few hours at most.
+- With ``--auth token``, the cookie is signed with the token but does not contain it. A stolen cookie only gives
+  read access, and expires after eight hours.
 - With Keystone, the cookie contains the user's Keystone token. Browsers send a cookie to every port of the host, so the
   token is encrypted to hide it from other services there.
 """

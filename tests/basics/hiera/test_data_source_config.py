@@ -92,7 +92,7 @@ def test_repeated_entry_is_ignored() -> None:
         ("override/%{fqdn}", "a path with placeholders needs a name"),
         ("x=override/%{fqdn", "not closed"),
         ("x=%{hiera('y')}", "not a variable"),
-        ("p=plugins/*", "ends in '*' cannot have a name"),
+        ("p=plugins/*", "ends in '*' cannot be given a name"),
         ("a*b", "only as its last segment"),
         ("*/a", "only as its last segment"),
         ("a/*/*", "only as its last segment"),

@@ -258,7 +258,7 @@ def test_definitions_are_added_and_components_attached(
     assert set(client.get_definitions(updated_environment)) >= {f"x-{env_id}", f"y-{env_id}"}
     extended_environment = client.extend_levels(updated_environment, ["nodes", "role"])
     assert extended_environment.levels == ("nodes", "role")
-    with pytest.raises(ConflictError, match="appended"):
+    with pytest.raises(ConflictError, match="must start with the existing levels"):
         client.extend_levels(extended_environment, ["role", "nodes"])
 
 

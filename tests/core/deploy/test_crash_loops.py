@@ -98,7 +98,7 @@ def test_canary_that_keeps_crashing_clears_no_value_for_a_whole_batch(computes: 
     computes.nodes["1"].crashing.add(SERVICE)
     computes.override(OPTION, 60, "123")
     (error,) = computes.deploy().errors
-    assert ("could not test" in error.message, computes.list_undeployed()) == (True, "23")
+    assert ("could not be tested" in error.message, computes.list_undeployed()) == (True, "23")
     assert computes.deploy().exit_code is ExitCode.OK
 
 

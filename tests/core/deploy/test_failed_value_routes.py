@@ -267,5 +267,5 @@ class TestRawOverride:
     def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
         fail_value(fuel)
         result = self.set_raw(fuel, BAD, "--node", "3")
-        assert "cannot be blocked" in result.out + result.err
+        assert "would use that value again" in result.out + result.err
         assert list(fuel.env.plan_rollout().left_out) == ["3"]

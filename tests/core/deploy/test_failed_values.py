@@ -225,7 +225,7 @@ def test_option_that_fuel_has_deployed_is_not_blamed_with_a_new_one(computes: Me
     computes.override(OPTION, BAD, "123")
     report = computes.deploy()
     assert [failure.label for failure in report.failures] == [f'{OPTION} = "bad"']
-    assert "nova.conf:DEFAULT/other is not blocked" in str(report.notes)
+    assert "nova.conf:DEFAULT/other is not marked as failed" in str(report.notes)
     assert deploy_value(computes, OPTION, None) == ExitCode.OK
     assert computes.list_values("DEFAULT/other") == [4, 4, 4]
 

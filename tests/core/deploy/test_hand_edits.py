@@ -81,7 +81,7 @@ def test_edit_that_a_sync_has_kept_or_accepted_is_still_named(fuel: FuelCloud) -
     fuel.cloud.cli("override", "set", "debug=true", "--node", 3, "--sync")
     assert fuel.env.plan_rollout().edits == {"3": (EDIT,)}
     fuel.cloud.sync()
-    assert "manual edits of workers" in read_plan(fuel)
+    assert "manual edits to workers" in read_plan(fuel)
 
 
 @pytest.mark.slow

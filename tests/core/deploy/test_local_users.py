@@ -84,7 +84,7 @@ def test_processes_without_a_supervisor_are_ignored(fuel: FuelCloud, node: Conta
     result = deploy(fuel, RATIO, 4)
     assert result.code == ExitCode.OK, result
     assert "restarts nova-compute\n" in result.out
-    assert ("has no known supervisor" in result.out) == (user != "nobody")
+    assert ("runs without a known service manager" in result.out) == (user != "nobody")
     assert read_running_options(node, NOVA)["cpu_allocation_ratio"] == 4
 
     result = deploy(fuel, DRIVER, "fake.Typo")

@@ -61,7 +61,7 @@ def lose_stages(fuel: FuelCloud, *stages: Stage) -> Iterator[None]:
 
 
 def count_notifications(fuel: FuelCloud) -> int:
-    return sum("without one of the plugin's stages" in entry["message"] for entry in fuel.nailgun.notifications)
+    return sum("skipped one of the plugin's stages" in entry["message"] for entry in fuel.nailgun.notifications)
 
 
 @pytest.mark.slow

@@ -90,7 +90,7 @@ def test_data_of_a_removed_node_is_kept_until_it_is_forgotten(overridden: FuelCl
     remove_node(overridden, tmp_path)
     cloud.sync()
     lookup = cloud.cli("find", "nova.port", "--node", "node-3.example.com")
-    assert ("7" in lookup.out, "old data of nodes that were removed: 3" in lookup.err) == (True, True)
+    assert ("7" in lookup.out, "old data of removed nodes: 3" in lookup.err) == (True, True)
     assert "Status:    removed" in cloud.cli("node", "show", 3).out
     assert ("external_ntp",) in [status.key for status in cloud.env.overrides.list()]
     assert "node 3 was removed" in cloud.cli("override", "set", "workers=1", "--node", 3).err

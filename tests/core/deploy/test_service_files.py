@@ -115,7 +115,7 @@ class TestOtherLines:
         computes.nodes["1"].write_options({"a/b": BAD})
         computes.override(OPTION, 9, "1")
         assert "nova.conf has changed since its service started" in read_plan(computes)
-        assert "another change made to the service's files" in str(computes.deploy().errors[0])
+        assert "an unrelated edit to the service's files" in str(computes.deploy().errors[0])
         assert "its override is blocked" in read_plan(computes)
 
     def test_repeated_section_is_a_warning_unless_fuels_tasks_would_write_the_file(self, computes: MemoryCloud) -> None:

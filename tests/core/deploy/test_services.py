@@ -152,8 +152,8 @@ def test_resource_that_is_no_option_is_never_removed(fuel: FuelCloud) -> None:
     fuel.deploy()
     fuel.env.overrides.unset("configuration.package.htop.ensure", node=2)
     assert fuel.deploy().notes == (
-        "package[htop] is no longer overridden, but was left unchanged, because a rollout can only remove options"
-        " in configuration files (node 2)",
+        "package[htop] is no longer overridden, but was left unchanged. A rollout can only undo options"
+        " in configuration files, so undo this change manually (node 2)",
     )
     assert "puppet" not in {script for script, _ in fuel.bus.calls}
 
@@ -218,5 +218,5 @@ def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missin
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.engine.failing.add(("2", "logging"))
     text = fuel.cloud.cli("deploy", "--yes").out
-    warning = "May be missing from the configuration file until the node is deployed"
+    warning = "These options may be missing from their files until the node is deployed"
     assert f"{warning}: nova.conf:{MANAGED_OPTION} (node 2)" in text

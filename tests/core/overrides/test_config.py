@@ -72,7 +72,7 @@ def test_environment_level_override_is_rendered_at_once(cloud: Cloud) -> None:
 @sqlite_only
 def test_nested_key_is_overridden_for_the_environment_only_within_a_whole_block(cloud: Cloud) -> None:
     result = cloud.cli("config", "override", "--set", "nova.port=4")
-    assert "would remove the rest of nova" in result.err
+    assert "would hide every other key in nova" in result.err
     assert cloud.read_overrides(None) == {}
     cloud.put_overrides(None, "astute", {"nova": {"port": 3, "host": "a"}})
     assert cloud.cli("config", "override", "--set", "nova.port=4").code == ExitCode.OK

@@ -205,7 +205,7 @@ def test_question_about_one_node_does_not_fetch_all_nodes(
     cloud.env.overrides.set(KEY, "ours", node=2)
     cloud.sync()
     cloud.load_and_dump(2)
-    assert "you will be asked" not in str(cloud.sync())
+    assert "you will have to choose" not in str(cloud.sync())
     assert count_data_requests(nailgun) == 1
 
 
@@ -446,7 +446,7 @@ def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Clo
     if Stage.MAIN in stages:
         assert cloud.path(2, "globals").read_bytes() == cloud.read_original(2, "globals")
     else:
-        assert "Fuel may have replaced their earlier values: nova_db_password, sql_connection" in result.out
+        assert "Fuel itself may have changed them: nova_db_password, sql_connection" in result.out
 
 
 @pytest.mark.parametrize("stages", [[], [None], [Stage.PRE]])
@@ -545,7 +545,7 @@ def test_edit_stays_undoable_if_another_node_is_deployed(cloud: Cloud, nailgun: 
     cloud.edit(2, "astute", "workers: 2", "workers: 77")
     nailgun.get_node("1")["status"] = "deploying"
     cloud.rewrite(1, workers=3)
-    assert "changed outside this deployment, and the changes were uploaded (node 2)" in run_stages(cloud, stage)
+    assert "changed outside this deployment, and was uploaded to ConfigDB (node 2)" in run_stages(cloud, stage)
     assert cloud.read_effective(2)["workers"] == 77
     assert cloud.sync(node_changes="undo").writes == 1
     assert cloud.read(2) == yaml.safe_load(cloud.read_original(2))

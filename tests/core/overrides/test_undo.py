@@ -136,7 +136,7 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
     assert [block["changes"][0]["after"] for block in blocks] == ["5", "5"]
     result = cloud.cli("history", "undo", entries[1]["id"])
     assert result.code == ExitCode.USAGE
-    assert "a run cannot be undone" in result.err
+    assert "a sync run cannot be undone" in result.err
 
 
 @pytest.mark.slow

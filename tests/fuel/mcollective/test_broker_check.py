@@ -64,7 +64,7 @@ def test_undelivered_message_fails_the_check() -> None:
 
     with run_broker(echo_once) as broker:
         settings = broker.build_settings()
-        with pytest.raises(BusError, match=r"accepted a message for mcollective_broadcast .* in time"):
+        with pytest.raises(BusError, match=r"accepted a test message for mcollective_broadcast .* in time"):
             check_broker(settings.hosts[0], settings, clock, "doctor-1")
 
 

@@ -314,7 +314,7 @@ def test_symlinked_file_is_not_removed(tmp_path: Path) -> None:
     create_node(tmp_path)
     before = snapshot_tree(tmp_path)
     nodes = open_nodes(tmp_path)
-    with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
+    with pytest.raises(NodeFileError, match=r"was not removed, because .* through a symlink"):
         nodes.remove("46", read_node_file(nodes, "astute.yaml"))
     assert snapshot_tree(tmp_path) == before
 

@@ -135,7 +135,8 @@ def test_each_database_of_a_daemon_is_tried_as_the_services_user(node: Container
     assert read_states(node, "database") == {"nova-api": "up"}
     for old, new in [(PASSWORD, f"{PASSWORD}x"), ("/cloud", "/clod"), ("://", ":/")]:
         node.write(path, DATABASE + DATABASE.replace("[", "[api_").replace(old, new))
-        assert "api_database/connection failed" in read_states(node, "database")["nova-api"]
+        expected = "cannot query the database that the option api_database/connection points to"
+        assert expected in read_states(node, "database")["nova-api"]
     node.write(path, DATABASE)
     node.run(f"chmod 600 {path}")
     assert read_states(node, "database") == {}, "U41: only root can read the file"

@@ -341,7 +341,7 @@ def test_symlinked_file_is_not_removed(node_dir: Path) -> None:
     nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
     before = snapshot_tree(node_dir)
-    with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
+    with pytest.raises(NodeFileError, match=r"was not removed, because .* through a symlink"):
         nodes.remove("46", file)
     assert snapshot_tree(node_dir) == before
 

@@ -96,7 +96,8 @@ def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
         if has_succeeded:
             rollout.add_errors(
                 RolloutFailedError(
-                    f"the rollout succeeded, but the change is still blocked: {error.message}", hint=RETRY_HINT
+                    f"the rollout succeeded, but could not release the change to other nodes: {error.message}",
+                    hint=RETRY_HINT,
                 )
             )
         return
@@ -143,7 +144,7 @@ def record_failure(
     try:
         blocked = rollout.target.change_attempts(request)
     except ConfigDBSyncError as error:
-        hint = "correct the change before the next `configdb-sync deploy`, which would try it again"
+        hint = "correct the change, or the next `configdb-sync deploy` will try it again"
         rollout.add_errors(RolloutFailedError(f"the failure could not be recorded: {error.message}", hint=hint))
         return
     failures = tuple(value for value in blocked.failures if value.time == failure.time)
@@ -151,7 +152,7 @@ def record_failure(
     rollout.services.notes += [
         (
             node_id,
-            f"{format_key(key.key)} is not blocked despite the failure, because it was applied before this rollout",
+            f"{format_key(key.key)} is not marked as failed, because Fuel applied it before this rollout",
         )
         for node_id, node_keys in applied_by_fuel.items()
         for key in node_keys

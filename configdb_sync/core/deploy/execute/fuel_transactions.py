@@ -83,8 +83,8 @@ class FuelTransactions:
         task_ids = {task.id for task in self.nailgun.get_deployment_tasks(self.environment_id)}
         if not task_ids.issuperset(STAGE_TASKS.values()):
             raise SettingsError(
-                f"the plugin is not enabled in environment {self.environment_id}, so Fuel would overwrite the overrides"
-                " before its tasks read them",
+                f"the plugin is not enabled in environment {self.environment_id}, so Fuel would deploy the nodes"
+                " without your overrides",
                 hint="enable ConfigDB synchronization in the environment's settings, and press Deploy Changes",
             )
 
@@ -256,9 +256,8 @@ class FuelTransactions:
         except (NailgunError, AccessError) as error:
             reason = error.message
         raise RolloutFailedError(
-            "Fuel may skip changes that were saved before the deployment of"
-            f" {format_node_ids(open_batch.batch.node_ids)}, because the rollout's transaction makes them look"
-            f" deployed. The transaction could not be deleted in time: {reason}",
+            "Fuel may skip your saved changes, because they look deployed. The rollout's transaction for"
+            f" {format_node_ids(open_batch.batch.node_ids)} was not deleted from Fuel's history in time: {reason}",
             hint=f"to deploy the changes on all nodes, run `fuel2 env redeploy {self.environment_id}`",
         )
 

@@ -69,7 +69,7 @@ class NewNodeFinisher:
         checker = UnverifiedChangeChecker(self.tracker, self.journal, self.health)
         if failure := block_failed_unverified(checker, changes, self.change_attempts):
             raise ServiceStoppedError(
-                f"Fuel deployed an unverified change, which failed {failure.circumstances}",
+                f"Fuel deployed a change outside a rollout, and the change failed {failure.circumstances}",
                 hint="`configdb-sync status` shows the change. Correct it, and run `configdb-sync deploy`",
             )
         silent_ids = {node_id for node_id, change in self.tracker.list_unverified().items() if not change.is_checked}

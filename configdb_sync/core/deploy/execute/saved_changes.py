@@ -77,7 +77,7 @@ class SavedChanges:
             return []
         warning = (
             "redeployed nodes also receive the changes that were saved in Fuel but not deployed:"
-            f" {format_names(self.names)}. The rollout then deletes its transactions from Fuel's history, because"
-            " Deploy Changes would otherwise treat the saved changes as deployed and skip them"
+            f" {format_names(self.names)}. The rollout will remove itself from Fuel's history, so that"
+            " Deploy Changes does not skip these changes later"
         )
         return [warning]

@@ -180,8 +180,8 @@ class ServiceSupervisor:
                     self.notes.append(
                         (
                             node_id,
-                            f"{option} is no longer overridden, but was left unchanged, because a rollout can only"
-                            " remove options in configuration files",
+                            f"{option} is no longer overridden, but was left unchanged. A rollout can only undo"
+                            " options in configuration files, so undo this change manually",
                         )
                     )
         if self.nodes:
@@ -272,7 +272,7 @@ class ServiceSupervisor:
             facts, path = after.get(option, old_facts), OPTION_FILES[option.resource_type].path
             unsupervised = old_facts.file.unsupervised if old_facts.file else ()
             for program in unsupervised:
-                message = f"a process of {program} has no known supervisor; restart it yourself if it must read {path}"
+                message = f"{program} runs without a known service manager; restart it yourself if it uses {path}"
                 self.unchecked.append((node_id, message))
             if outdated := list_outdated_readers(facts):
                 advice = f"restart it, then {RETRY_HINT}"
@@ -285,7 +285,7 @@ class ServiceSupervisor:
                 self.unchecked.append(
                     (
                         node_id,
-                        f"{_join_names(vanished)} was not seen running with the new {path}; it may have crashed or"
+                        f"{_join_names(vanished)} is not running after the change to {path}; it may have crashed or"
                         " moved to another node",
                     )
                 )

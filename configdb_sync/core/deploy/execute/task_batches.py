@@ -162,8 +162,8 @@ def _sync_after_tasks(rollout: Rollout, batch: Batch) -> list[str]:
     if unsynced_ids:
         rollout.add_errors(
             RolloutFailedError(
-                f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which values"
-                " the tasks read",
+                f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown whether"
+                " the tasks read the overrides",
                 hint=f"see `configdb-sync plan` for the cause, then {RETRY_HINT}",
             )
         )

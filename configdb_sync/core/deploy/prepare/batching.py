@@ -212,8 +212,8 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
     # A deployment applies all of a node's changes, so unrelated changes would also reach all members simultaneously.
     if other_names := [name for name in names if name not in shared_names]:
         error = (
-            f"{reason}, so the members are deployed in one batch. As a result, {format_names(other_names)} would also"
-            " reach all members together, without being tested on one node first. Set and deploy"
+            f"{reason}, so the cluster is deployed in one batch. That batch would also change"
+            f" {format_names(other_names)}, without a test on one node first. Set and deploy"
             f" {format_names(shared_names)} separately from the other keys, or accept the risk with"
             f" `configdb-sync deploy --together {cluster.name}`"
         )

@@ -55,7 +55,7 @@ def find_key_obstacle(
     for key in keys:
         name, released = format_key(key.key), key.released_options
         if (key.is_removed or released) and not (released and released.issubset(restorable)):
-            return f"only Fuel's tasks can determine the value of {name} without the override"
+            return f"only Fuel's tasks can restore the base value of {name}"
         has_values = key.options and all(option in desired and desired[option].texts for option in key.options)
         if not (key.is_removed or has_values):
             return f"only Fuel's tasks can apply {name}"

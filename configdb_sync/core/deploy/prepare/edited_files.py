@@ -107,7 +107,7 @@ class ManualEditFinder:
             yield from ((node_id, warning) for warning in node.warnings)
             if node.accepted_keys and node_id in task_ids:
                 warning = (
-                    f"the tasks may read the manual edits of {node.accepted_keys}. An earlier sync accepted these"
+                    f"the tasks may read the manual edits to {node.accepted_keys}. An earlier sync accepted these"
                     " edits. To review or undo them, run `configdb-sync node restore`"
                 )
                 yield node_id, warning

@@ -298,7 +298,7 @@ def _describe_other_file_changes(facts: NodeFacts, restarts: Collection[str]) ->
     """Return a note for each file that was modified after its daemon started, if that daemon will be restarted."""
     readers = (reader for entry in facts.values() for reader in entry.readers if reader.name in restarts)
     return [
-        sanitize_line(f"{path} has changed since its service started, so the restart activates that change too")
+        sanitize_line(f"{path} has changed since its service started, so the restart also applies those edits")
         for path in sorted({path for reader in readers for path in reader.changed_paths})
     ]
 

@@ -48,14 +48,14 @@ class Hazard(NamedTuple):
 
 
 NETWORK_ROLES = ("controller", "neutron")
-LOST_TRAFFIC = "A restart deletes the router namespaces, so instances lose traffic until they are rebuilt"
+LOST_TRAFFIC = "A restart deletes the router namespaces, so instances lose traffic until the routers are rebuilt"
 
 HAZARDS = (
     Hazard(
         NETWORK_ROLES,
         ("neutron.conf:*", "l3_agent.ini:*", "dhcp_agent.ini:*"),
-        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. If the rollout has to restart the agents itself, it stops"
-        " unless you pass --allow-agent-restart. Omitting the flag does not prevent Fuel's tasks from restarting them",
+        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. The rollout needs --allow-agent-restart to restart the"
+        " agents directly. Fuel's tasks may restart them even without that flag",
         programs=ROUTING_AGENTS,
     ),
     # The tasks that write neutron.conf and the agents' own files read these keys.

@@ -58,7 +58,7 @@ def _warn_about_deferred_restarts(plan: RolloutPlan, nodes: Sequence[NodeChanges
                 restarted_ids.append(node_id)
     if written_ids:
         yield (
-            f"after this change of neutron.conf, Fuel's next deployment of {format_node_ids(written_ids)} restarts the"
+            f"this changes neutron.conf, so Fuel's next deployment of {format_node_ids(written_ids)} restarts the"
             f" L3 and DHCP agents, even if that deployment is unrelated. {LOST_TRAFFIC}"
         )
     if restarted_ids:

@@ -189,8 +189,8 @@ def _describe_edits(plan: RolloutPlan) -> Iterator[str]:
             yield f"  ... and {count} more; --format json lists all"
     if edited_ids := [node_id for node_id, edits in plan.edits.items() if not all(edit.is_discarded for edit in edits)]:
         yield (
-            "The rollout accepts these edits. The next tasks on a node use them, unless Fuel rewrites the file. To"
-            " undo them first, run:"
+            "The rollout accepts these edits. Fuel's tasks will use them, unless Fuel rewrites the file first. To"
+            " undo them before you deploy, run:"
         )
         yield f"  configdb-sync node restore --env {plan.environment} --node {','.join(edited_ids)}"
 

@@ -70,7 +70,7 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
         for option in sorted(filter(is_file_option, key.dropped_options))
     )
     yield from (
-        f"May be missing from the configuration file until the node is deployed: {line}"
+        f"These options may be missing from their files until the node is deployed: {line}"
         for line in group_by_line(removals)
     )
     if report.unstarted_ids:

@@ -279,7 +279,7 @@ class HealthMonitor:
             advice = "If the service is meant to stop, deploy again with `retry`, and list the service in `allow_stop`"
             if is_rollback:
                 advice = (
-                    "The likely cause is not the override, but another change made to the service's files since its"
+                    "The likely cause is an unrelated edit to the service's files since its"
                     " last start. Correct the files and start the service, then use `retry`"
                 )
             if self._timed_out_ids.intersection(node_ids):

@@ -180,6 +180,7 @@ class SyncTracker:
                 return find_first_usable_id(transactions, self.stage), wiped_ids
         except ConfigDBSyncError as error:
             _LOG.warning(
-                "cannot read Nailgun's history, so only a later deployment can mark the keys as deployed: %s", error
+                "cannot read Nailgun's history, so the keys will not show as deployed until a later deployment: %s",
+                error,
             )
         return None, nodes

@@ -183,7 +183,7 @@ def _handle_change_on_both_sides(
     Raises ``AmbiguousError`` if this sync is not allowed to upload changes.
     """
     # An upload from Nailgun may contain values that are not deployed yet, so they must not be written to the file.
-    cause = "an upload from Nailgun or another tool has replaced its earlier values in ConfigDB"
+    cause = "ConfigDB's copy was overwritten with data from Nailgun or another tool"
     if options.node_changes is not ChangeHandling.UPLOAD:
         raise AmbiguousError(
             f"the file was changed on the node, and {cause}; the file was left unchanged",
@@ -370,8 +370,7 @@ def _undo_edits(
     if secret_paths:
         keys = format_masked_keys(secret_paths, masker)
         notes.append(
-            f"{source.path}: these secrets are not restored, because Fuel may have replaced their earlier values:"
-            f" {keys}"
+            f"{source.path}: these secrets are not restored, because Fuel itself may have changed them: {keys}"
         )
     notes += describe_lost_symbols(source.path, edits, values, masker)
     # Keep tracking the skipped edits. A later restore may succeed, for example once Nailgun is available again.

@@ -176,7 +176,7 @@ class RemovedNodeCleaner:
                 hint="see `configdb-sync node list`",
             )
         if not self._client.get_capabilities().supports_level_listing:
-            notes.append("this server cannot list nodes, so only nodes with local records were checked")
+            notes.append("this ConfigDB server cannot list nodes, so only nodes with local records were checked")
         return ForgetResult(tuple(nodes), self._existing.is_environment_gone, tuple(notes))
 
     def forget(self, node_names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
@@ -297,7 +297,7 @@ class RemovedNodeCleaner:
             values = {value for value in (indexed_values.get(node.id), *derived_values) if value}
             if not values:
                 raise SettingsError(
-                    f"node {node.id} exists but has not been synced, so its data in ConfigDB cannot be told apart from"
+                    f"node {node.id} exists but has not been synced, so its data in ConfigDB could be mistaken for"
                     " the data of removed nodes",
                     hint="run `configdb-sync sync` first",
                 )

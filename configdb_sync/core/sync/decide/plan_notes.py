@@ -84,7 +84,7 @@ def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Cal
         keys = format_names(format_key(get_masker().mask_path(path)) for path in uncertain_leaves)
         yield (
             f"{source.path}: cannot tell whether Fuel now sets {keys} to the same values as the overrides; if you"
-            " remove the overrides, you will be asked whether to keep the values"
+            " remove the overrides, you will have to choose whether to revert these keys in the file"
         )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
@@ -110,7 +110,7 @@ def _build_unknown_origin_error(
             f"have Fuel write it again with `configdb-sync deploy --env {environment_id}`; use --accept-configdb only"
             " if the earlier secret is still valid"
         )
-    reason = "its sync record is lost" if source.ambiguous_leaves else "Fuel may have set the same value since"
+    reason = "its sync record is lost" if source.ambiguous_leaves else "Fuel itself may now set the same value"
     return UnknownOriginError(
         f"the override of {keys_text} was removed, but its value was left in the file because {reason}",
         hint=f"keep it with `{command} --accept-node`, or {alternative}",

@@ -125,8 +125,8 @@ class RemoteEnvironment:
         """
         if self._bookkeeping_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
             raise EnvironmentMismatchError(
-                f"fuel-plugin-lcm filled environment {self._environment_id} in ConfigDB: its data sources 'override'"
-                " and 'plugins' hold whole directories, which cannot be synced; nothing was changed",
+                f"environment {self._environment_id} in ConfigDB has data from fuel-plugin-lcm: its data sources"
+                " 'override' and 'plugins' hold whole directories, which cannot be synced; nothing was changed",
                 hint="use another ConfigDB, as docs/how-to/migrate-from-lcm.md describes",
             )
 
@@ -301,7 +301,7 @@ class RemoteEnvironment:
             raise NodeError(
                 f"hierarchy level {name!r} is {value!r} for both this node and node {owner_id}; they would share data",
                 hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'. If the other node"
-                " was removed or renamed, either sync all nodes or set `nailgun`, so that the sync can detect it",
+                " was removed or renamed, either sync all nodes or set `nailgun`, so that the sync sees it is gone",
             )
 
     def require_data_sources(self, data_sources: Iterable[str]) -> None:

@@ -132,7 +132,7 @@ class IdentityGuard:
         if action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
                 "this file has overrides, but does not exist on the node. It was not created, because configdb-sync"
-                " would then detect another Fuel release from the node's files",
+                " would then misidentify the node's Fuel release",
                 hint="remove these overrides, and override a file that the node has instead",
             )
         if (

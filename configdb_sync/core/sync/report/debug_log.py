@@ -77,13 +77,13 @@ def _describe_author(node_values: NodeValues, remote: RemoteNode, options: RunOp
     """Describe who the file's base values were attributed to by ``handle_node_changes``, and why."""
     source = node_values.source
     if node_values.is_changed_on_node:
-        author = "its new values are treated as a manual edit, because no running deployment explains them"
+        author = "its new values are treated as a manual edit, because they do not come from a running deployment"
     elif source.unrecorded_keys:
         author = "its override marker lists overrides that are missing from the sync records"
     elif source.is_new_node:
         author = "its values are attributed to Fuel, because this is the node's first sync"
     elif is_written_by_deployment(source, options.stage):
-        author = "its values are attributed to Fuel, because the deployment writes the file before this stage"
+        author = "its values are attributed to Fuel, because an earlier deployment step writes this file"
     elif options.node_changes is ChangeHandling.UNDO:
         author = "any manual edits will be undone, because this is a restore"
     elif node_values.digest in {source.uploaded_digest, remote.get_values_digest(source.data_source)}:

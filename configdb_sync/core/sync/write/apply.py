@@ -456,7 +456,7 @@ def check_effective_data(
     effective = client.get_effective(address.env, address.levels, address.definition)
     if client.hash_document(effective) != decision.effective_digest:
         raise UnexpectedResponseError(
-            "ConfigDB's effective data does not match its values and overrides:"
+            "ConfigDB's effective data differs from what this sync expected:"
             f" {_format_differing_keys(decision.effective, effective)}",
             hint="the file was not written; if someone just changed an override, run the sync again",
         )

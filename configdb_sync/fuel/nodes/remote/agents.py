@@ -56,7 +56,7 @@ class Agents:
             if isinstance(output, NodeError):
                 raise output
             return output
-        raise NodeError("the bus returned no outcome for this node", node=node_id)
+        raise NodeError("MCollective returned no result for this node", node=node_id)
 
     def upload(self, path: str, content: bytes, node_ids: Sequence[str], *, overwrite: bool) -> Iterator[Outcome]:
         """Upload ``content`` to ``path`` on the nodes, owned by root with mode 0600. Raises ``BusError``."""
@@ -130,9 +130,8 @@ def check_upload_path(path: str) -> None:
     """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (BUS-19)."""
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
-            f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters"
-            " including the name of a temporary file, so the directory path is limited to"
-            f" {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH}"
+            "cannot be written: the path is too long for MCollective; the directory path is limited to"
+            f" {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH} characters"
         )
     match = _UNSAFE_PATH_PATTERN.search(path)
     if match is not None:

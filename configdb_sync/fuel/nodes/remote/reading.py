@@ -262,8 +262,8 @@ class RemoteNodeReader:
                 self._record_error(
                     relative_path,
                     NodeFileError(
-                        "the file was not read, because reading this node's files has already reached the"
-                        " MCollective request limit"
+                        "the file was not read, because the limit of"
+                        f" {self.limits.requests} MCollective requests per node was reached"
                     ),
                 )
             self._downloads.clear()

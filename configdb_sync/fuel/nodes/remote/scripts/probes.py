@@ -158,7 +158,8 @@ class DaemonConfig(object):
                 return connection.execute(sqlalchemy.text(statement), parameters).fetchall()
         except Exception as error:
             raise RefusalError(
-                "a query to the database in %s/connection failed with %s" % (section, type(error).__name__)
+                "cannot query the database that the option %s/connection points to: %s"
+                % (section, type(error).__name__)
             )
 
 
