@@ -1,4 +1,4 @@
-"""Render the preview of a move between tenants as XML (T10)."""
+"""Render an XML document that lists the resources that would be moved to another tenant (T10)."""
 
 from __future__ import annotations
 

@@ -22,7 +22,9 @@ TenantId = Annotated[
 Text = Annotated[str, Meta(pattern=r"^[^\u0000]*$")]
 RequiredText = Annotated[str, Meta(pattern=r"^[^\u0000]+$")]
 Limit = Annotated[int, Meta(ge=1, description="The maximum page size. Larger values are capped by the service.")]
-NumberMarker = Annotated[int, Meta(ge=0, lt=10**18, description="The number of the last item on the previous page.")]
+NumberMarker = Annotated[
+    int, Meta(ge=0, lt=10**18, description="Where to continue the list. Use the value from the previous page's link.")
+]
 Fields = Annotated[Text, Meta(description="The comma-separated fields to return.")]
 Level = Annotated[
     str,

@@ -536,7 +536,7 @@ def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, m
     settings_text = master.settings_file.read_text()
     empty_database = f"sqlite:///{master.command_line.state}/empty.sqlite"
     master.settings_file.write_text(f"{settings_text}configdb: catalog\nconfigdb_database: {empty_database}\n")
-    assert "environment 5 uses Nailgun's" in run_admin("api", code=ExitCode.USAGE)
+    assert "environment 5 would stop using Nailgun's" in run_admin("api", code=ExitCode.USAGE)
     master.settings_file.write_text(settings_text)
 
     master_keystone.add_endpoint(other_url := "http://10.20.0.2:8000/api/v1/config")

@@ -85,7 +85,11 @@ class HieraDocument:
 
 
 class HieraReader:
-    """Parses documents, with bounded caches of their blocks. Thread-safe."""
+    """Parses Hiera YAML files.
+
+    Parsed blocks are kept in a cache of limited size, because many nodes have identical blocks. This class is
+    thread-safe.
+    """
 
     def __init__(self) -> None:
         self._scalar_cache = ScalarCache()

@@ -131,8 +131,8 @@ class ConfigDBClient:
         """
         if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
-                f"cannot delete component {component_id} safely: {self.base_url} does not check that it is empty",
-                hint="leave the component in place; an empty one is harmless",
+                f"cannot delete component {component_id} safely: {self.base_url} would delete it even if it has data",
+                hint="leave the component in place; an unused component is harmless",
             )
         try:
             self._delete(f"/components/{component_id}/empty")

@@ -91,8 +91,7 @@ class NodeOverrides:
     def list_setters(self, value: AttemptedValue) -> list[Override]:
         """Return the overrides that set ``value``, which a rollout tried to deploy.
 
-        If ``value`` changes several keys of a mapping, the overrides must match all of them. Otherwise the list is
-        empty.
+        Returns an empty list if the overrides do not set ``value``, or set only some of its keys.
         """
         setters: list[Override] = []
         for leaf in value.leaves:

@@ -141,7 +141,7 @@ def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> Tas
 
     if definition.type == "shell":
         if HIERA_MENTION.search(parameters.cmd):
-            return msgspec.structs.replace(task, problem="its command may call Hiera")
+            return msgspec.structs.replace(task, problem="a shell command may call Hiera")
         words = _SCRIPT_PATH.findall(parameters.cmd)
         return msgspec.structs.replace(task, scripts=tuple(resolve(word) for word in words if _is_path_like(word)))
     return msgspec.structs.replace(

@@ -150,7 +150,7 @@ def check_manifests(reader_map: ReaderMap | None) -> HealthCheck:
         )
     phrases = [f"{len(reader_map.tasks)} tasks in {reader_map.directory}"]
     if reasons := list(dict.fromkeys(gap.reason for gap in reader_map.unscanned)):
-        phrases.append(f"not scanned: {'; '.join(reasons[:_MAX_LISTED_REASONS])}")
+        phrases.append(f"some tasks were not fully scanned: {'; '.join(reasons[:_MAX_LISTED_REASONS])}")
     if len(reasons) > _MAX_LISTED_REASONS:
         phrases.append(f"and {len(reasons) - _MAX_LISTED_REASONS} more")
     return HealthCheck("manifests", "ok", "; ".join(phrases))

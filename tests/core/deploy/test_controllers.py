@@ -250,7 +250,7 @@ class TestProbe:
             "deploy", "--yes", "--check", f"echo $ROLLOUT_NODES >>{log}; ! grep -q 2 {log} # CANARY"
         )
         assert (result.code, log.read_text()) == (ExitCode.PARTIAL, "1\n2\n")
-        assert "--check exited with 1 after the deployment of node 2" in result.out
+        assert "--check command exited with 1 after the deployment of node 2" in result.out
         assert "CANARY" not in result.out + result.err
         fuel.engine.failing.add(("2", "logging"))
         assert fuel.env.deploy(check="true").errors

@@ -210,7 +210,7 @@ def test_doctor_says_what_was_scanned(cli: CommandLine, modules: Path, monkeypat
     assert check_manifests(cli, "--manifests", modules, code=ExitCode.USAGE).startswith("failed: ")
     monkeypatch.setenv("CONFIGDB_SYNC_MANIFESTS", str(write_modules(modules, {"a": "include a, b, c, d", "b": ""})))
     message = check_manifests(cli)
-    assert message.startswith(f"ok: 2 tasks in {modules}; not scanned: the module a ")
+    assert message.startswith(f"ok: 2 tasks in {modules}; some tasks were not fully scanned: the module a ")
     assert message.endswith("1 more")
 
 

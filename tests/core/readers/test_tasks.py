@@ -65,7 +65,7 @@ def test_readers_are_limited_to_the_nodes_tasks(scan: Scan, modules: Path) -> No
         ({"parameters": {"puppet_manifest": "/etc/puppet/modules/../../shadow"}}, "belongs neither"),
         ({"parameters": {"puppet_manifest": "/etc/puppet/modules/a\0"}}, "cannot read"),
         ({}, "No such file"),
-        ({"type": "shell", "parameters": {"cmd": "login CANARY $(hiera access)"}}, "its command may call Hiera"),
+        ({"type": "shell", "parameters": {"cmd": "login CANARY $(hiera access)"}}, "a shell command may call Hiera"),
         ({"type": "shell", "parameters": {"cmd": "ruby a.rb", "cwd": "/etc/puppet/modules/m"}}, "m/a.rb may call"),
         ({"type": "shell", "parameters": {"cmd": "sh /etc/puppet/modules/m/b.sh /etc/puppet/modules/m"}}, None),
     ],

@@ -135,7 +135,7 @@ def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Pa
     assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() != original_content
     (nodes_dir / "node-3").rename(tmp_path / "elsewhere")
     remove_override(cli, "globals", "3", "use_syslog")
-    assert "comes back: use_syslog" in cli("node", "forget", "--env", 5, "--from", nodes_dir, "--delete").out
+    assert "node returns: use_syslog" in cli("node", "forget", "--env", 5, "--from", nodes_dir, "--delete").out
     (tmp_path / "elsewhere").rename(nodes_dir / "node-3")
     sync(cli, nodes_dir)
     assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() == original_content

@@ -78,7 +78,7 @@ class RunContext:
     diff_memo: DiffMemo = field(default_factory=DiffMemo, repr=False)
 
     def get_tracked_keys(self, node_id: str) -> Mapping[KeyPath, str]:
-        """Return the digests of the overridden keys whose deployment state is tracked for a node."""
+        """Return the node's overridden keys that the deployment tracker knows, each with a digest of its value."""
         return (self.tracked_keys or {}).get(node_id, {})
 
     def open_remote_node(self, levels: LevelPath) -> RemoteNode:
