@@ -87,7 +87,7 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     matrix = cloud.reader.get_matrix(1, MatrixQuery(state=State.PENDING)).view
     assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", None})]
     environment_table = cloud.render_file().partition("</table>")[0]
-    assert "1 pending" in environment_table
+    assert "1 of 3 pending" in environment_table
     assert "current" not in environment_table
     cloud.run("sync")
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
@@ -158,7 +158,8 @@ def test_watch_reveals_drifted_and_unreadable_files(cloud: WatchedCloud) -> None
     states = cloud.list_unfinished_files()
     assert [states[f"{node}/globals"] for node in "123"] == ["failed", "pending", "drifted"]
     assert "3/astute" not in states
-    assert cloud.render_file().count(">1 drifted<") == 2, "a pending override is no drift"
+    page = cloud.render_file()
+    assert (page.count(">1 of 3 drifted<"), page.count(">1 drifted<")) == (1, 1), "a pending override is not drift"
 
 
 def test_files_are_unknown_until_the_overrides_have_been_read(
