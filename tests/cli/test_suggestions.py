@@ -42,7 +42,7 @@ PLACEHOLDERS = {
     r"key": "debug",
     r"node|^OLD$": "2",
     r"^NEW$": "3",
-    r"present_name": "admin",
+    r"owner_name": "admin",
     r"requested_name": "blue",
     r"tenant|owner|^DESTINATION$": "acme",
     r"file|path": "{directory}/file",

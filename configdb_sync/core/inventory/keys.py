@@ -107,7 +107,7 @@ def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]
 def guess_option_key(path: KeyPath) -> str | None:
     """Return the correct spelling of a service option that was written as a dotted key, or None (U25).
 
-    For example, ``nova.DEFAULT.debug`` probably means ``nova.conf:DEFAULT/debug``.
+    For example, ``heat.DEFAULT.debug`` probably means ``heat.conf:DEFAULT/debug``.
     """
     if match := _GUESSED_OPTION.fullmatch(".".join(path)):
         for resource_type, file_name in FILE_NAMES.items():
@@ -121,7 +121,7 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
 
     A key is suggested if one of its segments is spelled slightly differently, or if it has the same name under another
     top-level key. Service options with the same name are suggested too. For a service option in the wrong notation,
-    such as ``nova.DEFAULT.debug``, the first suggestion is the correct notation.
+    such as ``heat.DEFAULT.debug``, the first suggestion is the correct notation.
 
     >>> suggest_keys([{"debug": False, "verbose": True}], ("degub",))
     ['debug']

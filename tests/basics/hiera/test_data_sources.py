@@ -108,7 +108,7 @@ def test_most_specific_data_source_gets_the_file() -> None:
         node_map = map_data_sources_to_files(sources, facts, ["override/node-1.yaml"])
         assert node_map.files == {"override/node-1.yaml": winner}
         assert set(node_map.notes) == {source.name for source in sources} - {winner}
-        assert all(f"belongs to {winner}" in note for note in node_map.notes.values())
+        assert all(f"belongs to data source {winner}" in note for note in node_map.notes.values())
         sources = tuple(source for source in sources if source.name != winner)
 
 

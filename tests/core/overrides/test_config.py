@@ -208,3 +208,11 @@ def test_rule_that_replaces_a_synced_raw_override_starts_as_synced(cloud: Cloud)
     cloud.env.config.remove_override("nova", node=1)
     cloud.env.overrides.set("nova.port", 2, node=1)
     assert [str(status.nodes["1"]) for status in cloud.env.overrides.list()] == ["synced"]
+
+
+def test_raw_override_that_another_tool_has_replaced_has_no_author(cloud: Cloud) -> None:
+    """U27: the other tool adds no history entry, so the newest entry describes an older value."""
+    cloud.env.config.override({"workers": 4}, data_source="astute", node=2, reason="ticket 7")
+    assert [status.to_output().reason for status in cloud.env.overrides.list()] == ["ticket 7"]
+    cloud.put_overrides(2, "astute", {"workers": 8})
+    assert [status.to_output().author for status in cloud.env.overrides.list()] == [None]

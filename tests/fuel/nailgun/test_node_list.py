@@ -44,8 +44,8 @@ def test_fqdn_lookup_ignores_case() -> None:
     ("uid", "fqdn", "reason"),
     [
         ("46", "node-9.example.com", "has no node"),
-        ("46", "node-47.example.com", "as 47"),
-        ("99", "node-1.example.com", "as 46"),
+        ("46", "node-47.example.com", "with ID 47"),
+        ("99", "node-1.example.com", "with ID 46"),
         ("46", None, "no fqdn fact"),
         ("master", "fuel.example.com", "Fuel Master"),
     ],
