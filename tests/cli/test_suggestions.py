@@ -67,7 +67,7 @@ PARSE_ONLY = (
 PREPARATIONS = {
     "override apply FILE": "override export --env 1 --output {directory}/file",
     "config rm-override": "config override --env 1 -r astute --node 2 --set debug=true",
-    "tenant move {present_name}": "tenant create blue",
+    "tenant move {owner_name}": "tenant create blue",
     "tenant recover": "tenant delete acme",
     "admin restore": "admin backup {directory}/file",
     "admin load": "admin dump --env 1 {directory}/directory",

@@ -95,7 +95,9 @@ def test_no_password_is_sent_if_keystone_redirects_to_another_host(
             connect(
                 tls_nailgun.url, environ=environ, master_certificate=master_certificate, timing=fake_timing()
             ) as client,
-            pytest.raises(UnexpectedResponseError, match=r"redirect to https://elsewhere\.example/v3/auth.*not followed"),
+            pytest.raises(
+                UnexpectedResponseError, match=r"redirect to https://elsewhere\.example/v3/auth.*not followed"
+            ),
         ):
             client.list_nodes(5)
     assert http_requests == [("/v3", None), ("/v3/auth/tokens", None)], "these probes have no body"

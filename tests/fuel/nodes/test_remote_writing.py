@@ -269,7 +269,7 @@ def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path
     """BUS-19: the agent refuses long paths and odd characters, so such a request is never sent."""
     rpc = ShellRpc()
     before = snapshot_tree(node_dir)
-    with pytest.raises(NodeFileError, match="upload agent rejects|too long for MCollective"):
+    with pytest.raises(NodeFileError, match=r"upload agent rejects|too long for MCollective"):
         open_nodes(node_dir, rpc).write("46", f"{directory}/a.yaml", NEW_CONTENT, None)
     assert snapshot_tree(node_dir) == before
     assert not [agent for agent, _ in rpc.requests if agent == "uploadfile"]
