@@ -338,7 +338,7 @@ def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: C
     cloud.env.overrides.apply(path)
     arguments = ("override", "apply", path, "--prune", "--force", "--exit-code")
     result = cloud.cli(*arguments)
-    assert (result.code, "does not declare" in result.err, "override of extra" in result.err) == (
+    assert (result.code, "does not declare" in result.err, "left unchanged: extra" in result.err) == (
         ExitCode.OK,
         False,
         bool(header),
