@@ -51,7 +51,7 @@ def test_node_with_a_different_id_in_nailgun_is_reported_as_a_problem(
     nailgun.get_node("2")["id"] = 12
     code, nodes = sync(cli, nailgun, nodes_dir)
     assert code == ExitCode.PARTIAL
-    assert "as 12" in join_problem_messages(nodes["2"])
+    assert "with ID 12" in join_problem_messages(nodes["2"])
     (note,) = nodes["12"]["notes"]
     assert note.startswith("skipped:")
     assert str(nodes_dir) in note
