@@ -235,7 +235,7 @@ class Environment:
         - Fuel may have restarted a daemon before an overridden option was written to its configuration file. The method
           marks the option as not deployed, because the daemon could be running with the wrong value.
 
-        The method does nothing while a rollout is running, or if an earlier rollout left an unfinished batch.
+        These steps are skipped while a rollout batch is running, or if an earlier rollout left an unfinished batch.
 
         Raises:
             RolloutFailedError: A service remains down.

@@ -44,7 +44,7 @@ _KEY_HELP = 'The key, such as a.b. Write a."b.c" if a segment contains a dot.'
 
 _key_option = click.option("--key", "-k", type=check_bare_key, metavar="KEY", help=_KEY_HELP)
 _all_keys_option = click.option(
-    "--all-keys", "--yes", is_flag=True, help="Remove all of the data source's keys at this level."
+    "--all-keys", "--yes", is_flag=True, help="Select all of the data source's keys at this level."
 )
 
 

@@ -120,7 +120,7 @@ _EXPLANATIONS = {
         "Begin with `configdb-sync admin encryption create-key FILE`, which prints the next steps."
     ),
     "(get|list|show) nodes?$": "`configdb-sync node list` lists the nodes.",
-    "override set .*-f [^ ]*[./]": "To set the overrides in a file, run `configdb-sync override apply FILE`.",
+    "override set .*-f [^ ]*[./]": "To apply an overrides file, run `configdb-sync override apply FILE`.",
     "override (unset|rm|remove|delete) .*-f [^ ]*[./]": (
         "Remove the entries from the file, and run `configdb-sync override apply FILE --prune`."
     ),

@@ -331,7 +331,7 @@ def _build_removed_node_row(removed_node: RemovedNode) -> RemovedNodeRow:
 
 def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator[str]:
     if result.is_environment_gone:
-        yield f"Nailgun has no environment {environment_id}. This command removes only node data, not the environment."
+        yield f"Nailgun has no environment {environment_id}. Its environment-level data in ConfigDB is kept."
     yield from (f"Note: {replace_parameter_names(note)}" for note in result.notes)
     for removed_node in result.nodes:
         yield from _format_removed_node(removed_node)
@@ -350,8 +350,8 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
     ]:
         yield f"Nodes with overrides are kept: {format_names(kept_ids)}"
         yield (
-            "To move the overrides to another node, run `configdb-sync node replace OLD NEW` first."
-            " To delete them, add --remove-overrides."
+            "To move their rules to another node, run `configdb-sync node replace OLD NEW` first."
+            " To delete their overrides, add --remove-overrides."
         )
 
 

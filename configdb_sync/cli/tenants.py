@@ -424,7 +424,8 @@ def _format_data_sources(data_sources: Sequence[TenantDataSource]) -> list[str]:
     used_sources = [source for source in data_sources if source.status or source.status_details]
     lines = _DATA_SOURCES.format(used_sources) if used_sources else []
     if unused_count := len(data_sources) - len(used_sources):
-        lines.append(f"Not shown: {format_count(unused_count, 'unused data source')}. Use --format json to list all.")
+        count_text = format_count(unused_count, "data source")
+        lines.append(f"Not shown: {count_text} with no synced file. Use --format json to list all.")
     return lines
 
 

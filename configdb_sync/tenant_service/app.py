@@ -262,7 +262,7 @@ class TenantsApplication:
                 challenge = ("WWW-Authenticate", 'Keystone realm="tenants"')
                 raise http_error(
                     401,
-                    "the token belongs to a purged tenant that had the same ID; log in again",
+                    "the token was issued before a tenant with this ID was purged; log in again",
                     challenge,
                 )
         return True

@@ -63,7 +63,7 @@ def find_name_problem(name: str) -> str | None:
             name == _MOVE_ACTION or name.endswith("/" + _MOVE_ACTION),
             f"ends in {_MOVE_ACTION}, which is reserved by the tenant API",
         ),
-        (name == BOOKKEEPING_DATA_SOURCE, "is reserved for override rules and sync records"),
+        (name == BOOKKEEPING_DATA_SOURCE, "is reserved for override rules and sync metadata"),
     )
 
 

@@ -46,7 +46,7 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     _topic_field(
         "--operator-projects",
         "LIST",
-        "With --auth keystone, accept operator roles in these projects as well as in the"
+        "With --auth keystone, accept roles in these projects as well as in the"
         " service user's project. Give project IDs, or names of projects in the service user's domain.",
     ),
     _topic_file(

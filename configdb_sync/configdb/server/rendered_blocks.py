@@ -112,7 +112,7 @@ def check_revertible(request: ConfigDBRequest, connection: Connection, environme
         if ledger.version and data_source != BOOKKEEPING_DATA_SOURCE:
             raise DataConflictError(
                 "cannot revert this node's overrides, because keys set by rules"
-                " would come back as raw overrides; PUT the keys that you need instead"
+                " could come back as raw overrides; PUT the keys that you need instead"
             )
 
 

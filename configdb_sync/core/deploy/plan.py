@@ -90,7 +90,7 @@ class ChangedKey:
         readers: The Fuel tasks that may read the key, for information only. None if the manifests are not available.
         is_removed: Whether the override was removed or has expired.
         is_pending: Whether the change still needs to be synced.
-        was_read: Whether Fuel tasks have already run with this override, although no rollout has verified it.
+        was_read: Whether Fuel tasks may have run with this override, although no rollout has verified it.
         was_deployed: Whether the key is back at its last deployed value, because a later change was reverted.
         is_in_use: Whether the node is healthy and its daemons already run with the key's options.
         options: The service options that the key sets.

@@ -339,7 +339,7 @@ def check_not_bookkeeping(data_source: str | None) -> None:
     """Raise ``SettingsError`` if ``data_source`` is ``bookkeeping``, which is reserved for internal data."""
     if data_source == BOOKKEEPING_DATA_SOURCE:
         raise SettingsError(
-            f"the data source {BOOKKEEPING_DATA_SOURCE!r} is reserved for override rules and sync records",
+            f"the data source {BOOKKEEPING_DATA_SOURCE!r} is reserved for override rules and sync metadata",
             hint="see the rules with `configdb-sync override list`, and their changes with"
             " `configdb-sync history list`",
         )

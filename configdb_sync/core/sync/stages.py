@@ -229,8 +229,8 @@ def _suggest_resolution(report: Report) -> str:
     if hints:
         advice = hints[0] if len(hints) == 1 else f"see `configdb-sync plan --env {report.environment}`"
         steps.append(
-            "the value of a removed override was left in a file: if the value is still there after this deployment,"
-            f" {advice}"
+            "the value of a removed or expired override was left in a file: if the value is still there after this"
+            f" deployment, {advice}"
         )
     return "; ".join(steps)
 

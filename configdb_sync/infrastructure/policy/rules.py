@@ -100,7 +100,7 @@ _ROUTE_RULES = (
     (
         ConfigDBRule.BOOKKEEPING,
         _READER,
-        "Access the 'bookkeeping' data source, which holds the sync records and every tenant's override rules. This"
+        "Access the 'bookkeeping' data source, which holds sync metadata and every tenant's override rules. This"
         f" policy rule is checked in addition to the usual one for the request, such as '{ConfigDBRule.GET}'.",
     ),
     (

@@ -32,10 +32,10 @@ GAUGES = {
         "End time of the last watch cycle that finished comparing the nodes with ConfigDB"
     ),
     "watch_success": (
-        "Whether the last watch cycle succeeded. A cycle that is skipped because a sync is running counts as a success"
+        "Whether the last watch cycle succeeded. A cycle skipped during a sync or deployment counts as a success"
     ),
     "findings": "Open findings",
-    "failed_value_info": "One series (always 1) for each override value that is blocked because its rollout failed",
+    "failed_value_info": "One series (always 1) for each override value that is blocked because its deployment failed",
     "nodes": "Nodes in the environment",
     "nodes_failed": "Nodes whose last sync or check failed",
     "keys_drifted": "Keys that were changed on a node since its last sync",

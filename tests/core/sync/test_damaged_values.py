@@ -121,7 +121,7 @@ def test_override_stays_if_the_value_below_it_is_lost(node: Node, damage: str, *
     node.end_override("glance.workers")
     result = node.sync()
     assert (result.code, node.block) == (ExitCode.PARTIAL, overridden_block)
-    assert "the override of glance.workers was removed, but its value was left in the file" in result.out
+    assert "the override of glance.workers expired or was removed, but its value was left in the file" in result.out
 
     # A deployment is not stopped, and settles the doubt.
     assert node.sync("--stage", "pre").code == ExitCode.OK

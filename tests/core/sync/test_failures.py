@@ -653,7 +653,8 @@ def test_ambiguous_key_is_unchanged_until_the_user_accepts_a_value(cli: CommandL
     for _ in range(2):
         code, text = sync(cli, nodes_dir)
         assert code == ExitCode.PARTIAL
-        assert "use_syslog was removed, but its value was left in the file because its sync record is lost" in text
+        assert "use_syslog expired or was removed, but its value was left in the file" in text
+        assert "left in the file because its sync record is lost" in text
         assert "use_syslog: 7" in path.read_text()
         assert get_values(cli, "globals", "2")["use_syslog"] is True
     suggested_command = next(span for span in text.split("`") if "--accept-node" in span)

@@ -77,7 +77,7 @@ def test_unused_data_sources_are_counted_instead_of_listed(
     for output in outputs:
         assert "globals" in output
         assert "old_admin_user" not in output
-        assert re.search(r"\d+ (more that are not in use|unused data sources)", output)
+        assert re.search(r"\d+ (more that are not in use|data sources with no synced file)", output)
     assert "old_admin_user" in cli("tenant", "show", "admin", "--env", 5, "--format", "json").out
     cli("tenant", "create", "blue")
     assert "old_admin_user" in cli("tenant", "move", "admin", "blue", "--dry-run").out

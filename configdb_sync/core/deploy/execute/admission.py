@@ -152,7 +152,7 @@ def record_failure(
     rollout.services.notes += [
         (
             node_id,
-            f"{format_key(key.key)} is not marked as failed, because Fuel applied it before this rollout",
+            f"{format_key(key.key)} is not marked as failed, because the nodes had it before this rollout",
         )
         for node_id, node_keys in applied_by_fuel.items()
         for key in node_keys

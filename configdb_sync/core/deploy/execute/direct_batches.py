@@ -75,7 +75,7 @@ def finish_direct(rollout: Rollout, open_batch: OpenBatch) -> None:
     for node_id in result.failed.keys() & batch.keys.keys():
         if any(key.released_options for key in batch.keys[node_id]):
             advice = (
-                "an override was removed, so the rollout restored the option's earlier value. If that value caused"
+                "an override was removed, so the rollout tried the option's earlier value. If that value caused"
                 " the failure, run `configdb-sync deploy --retry --redeploy` to let Fuel set the value"
             )
             rollout.services.notes.append((node_id, advice))

@@ -209,7 +209,7 @@ def _find_settled_keys(changes: NodeChanges) -> tuple[ChangedKey, ...]:
 
 
 def find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
-    """Return the changed keys that would have no effect on the node.
+    """Return the changed keys with at least one option that would have no effect on the node.
 
     For example, changing an option in ``neutron.conf`` has no effect if every daemon also reads a later configuration
     file that sets the same option.

@@ -59,7 +59,7 @@ def format_revert_instructions(
         deploy_arguments: The arguments that ``deploy`` needs for the revert.
         is_rolled_back: Whether the failed nodes were rolled back and are healthy. The override is still set in
             ConfigDB, so the operator is advised to correct or remove it.
-        has_failed: Whether a task or check failed, as opposed to the rollout being interrupted.
+        has_failed: Whether the rollout recorded a value as failed.
     """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
     settings = [change for change in causes if change.added or change.blocks]
@@ -68,7 +68,7 @@ def format_revert_instructions(
         advice = (
             "Correct it"
             if has_failed
-            else ("It did not fail any check, so you can keep it. If the value is wrong, correct it")
+            else ("It is not marked as failed, but it may be untested. If the value is wrong, correct it")
         )
         sentences = [
             f"The override is still set. {advice}, or remove it now with {_format_undos(settings)}.",

@@ -41,7 +41,7 @@ uncertain, the key is treated as not deployed.
 Most callers only need ``tracker.DeploymentTracker`` (the *tracker*), which records events and answers queries. The
 ``states`` module defines its data types, and ``progress`` summarizes them as counts and text.
 
-Code that has already loaded a node's data performs part of the computation, to avoid reading the node twice:
+Some callers have already loaded a node's data. To avoid reading the node twice, they use these modules directly:
 
 ===================  ====================================================================
 caller               modules

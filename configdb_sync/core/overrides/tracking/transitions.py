@@ -265,7 +265,7 @@ def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
 def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
     """Return a copy of ``entry`` that is marked as not deployed.
 
-    Only a Fuel transaction with an ID of at least ``since`` can mark it as deployed again.
+    A Fuel transaction with an ID below ``since`` cannot mark it as deployed again.
     """
     state = DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING
     if since is None or since > (entry.since or 0):  # The transactions in between will never be examined.

@@ -112,7 +112,7 @@ def _build_unknown_origin_error(
         )
     reason = "its sync record is lost" if source.ambiguous_leaves else "Fuel itself may now set the same value"
     return UnknownOriginError(
-        f"the override of {keys_text} was removed, but its value was left in the file because {reason}",
+        f"the override of {keys_text} expired or was removed, but its value was left in the file because {reason}",
         hint=f"keep it with `{command} --accept-node`, or {alternative}",
         node=node_id,
         file=source.path,

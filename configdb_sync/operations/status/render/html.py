@@ -41,7 +41,7 @@ FILE_STATE_DESCRIPTIONS = {
     State.FAILED: "A sync or the watcher could not process a file.",
     State.SYNCING: "A sync is in progress.",
     State.PENDING: "A file is waiting for a sync.",
-    State.DRIFTED: "A file was changed on the node. A sync keeps the edits, except those to overridden keys.",
+    State.DRIFTED: "A file was changed on the node.",
     State.SYNCED: "An override is synced, but may not be deployed yet.",
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "No known changes are waiting for a sync or a deployment.",

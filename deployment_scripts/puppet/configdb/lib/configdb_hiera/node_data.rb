@@ -7,7 +7,7 @@ module ConfigdbHiera
   # The index maps data source names to IDs, and is refreshed when its TTL expires. The embedded server also provides
   # the digests of all documents, so only changed ones are fetched. With tuning-box, each document is fetched again.
   class NodeData
-    # The data source for rules and sync records, which does not correspond to a file.
+    # The data source for rules and sync metadata, which does not correspond to a file.
     BOOKKEEPING_DATA_SOURCE = 'bookkeeping'
 
     # `api_factory` returns an Api, and is called only if a request is needed. `level_path` is like `nodes/3/`.
