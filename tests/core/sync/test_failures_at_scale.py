@@ -119,7 +119,7 @@ def test_failed_node_leaves_no_file_in_memory_and_a_short_report(
         assert not {NodeFile, HieraDocument} & set(map(type, gc.get_objects()))
     assert report.problems or "duplicate key" in str(plan.nodes[0].notes)
     if damage is make_all_keys_ambiguous:
-        assert "... (300) was removed" in report.problems[-1].message
+        assert "... (300) expired or was removed" in report.problems[-1].message
     for error in (*plan.problems, *report.problems):
         assert (error.__traceback__, error.__cause__, error.__context__) == (None, None, None)
     assert len(msgspec.json.encode(render_for_storage(report))) < MAX_STORED_BYTES_PER_NODE

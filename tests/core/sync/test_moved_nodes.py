@@ -81,7 +81,7 @@ def test_override_in_a_changed_file_is_ambiguous(cli: CommandLine, nodes_dir: Pa
         result = cli("sync", "--env", 6, "--from", nodes_dir)
         assert result.code == ExitCode.PARTIAL, result.out
         assert get_nova_values(cli, 6)["debug"] is False
-        assert "the override of nova.debug was removed" in result.out
+        assert "the override of nova.debug expired or was removed" in result.out
         assert file.read_bytes() == before
 
 
@@ -165,7 +165,7 @@ class TestAfterAFailedFirstSync:
         apply_override(cli, nodes_dir, "astute", "nova.debug")
         move_node(nodes_dir, 5, 6)
         sync_until_configdb_fails(cli, nodes_dir, write_count)
-        assert "the override of nova.debug was removed" in cli("sync", "--env", 6, "--from", nodes_dir).out
+        assert "the override of nova.debug expired or was removed" in cli("sync", "--env", 6, "--from", nodes_dir).out
         result = cli("sync", "--env", 6, "--from", nodes_dir, f"--accept-{side}")
         assert result.code == ExitCode.OK, result.out
         assert get_nova_values(cli, 6)["debug"] is value

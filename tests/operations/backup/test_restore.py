@@ -143,7 +143,7 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
     for _ in range(2):
         result = new_master(*sync_arguments)
         assert result.code == ExitCode.PARTIAL
-        assert "the override of nova.debug was removed" in result.out
+        assert "the override of nova.debug expired or was removed" in result.out
         assert "overrides of x," in result.out
         assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
     # The operator resolves the conflict in favor of ConfigDB.
