@@ -83,6 +83,7 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
 def _deploy(rollout: Rollout) -> None:
     """Plan, validate, confirm and run the rollout. The plan does not modify any node until it is confirmed."""
     _finish_earlier_rollout(rollout)
+    rollout.known_unverified = rollout.tracker.list_unverified()
     plan = rollout.target.plan()
     rollout.report = replace(rollout.report, plan=plan)
     if rollout.report.errors or not (plan.batches or plan.pending_ids):
@@ -98,6 +99,7 @@ def _deploy(rollout: Rollout) -> None:
     rollout.services.check_lists(plan.listed_options)
     if not _confirm_plan(rollout, plan, saved_warnings):
         return
+    _check_no_new_unverified(rollout)
     begin_attempt(rollout, plan)
     # Sync each later batch only when it starts, so that its files remain unchanged if an earlier batch fails.
     first_ids = plan.first_ids
@@ -107,6 +109,7 @@ def _deploy(rollout: Rollout) -> None:
     has_grown = plan.exceeds(rollout.report.plan)
     if has_grown and not _confirm_plan(rollout, plan, saved_warnings):
         return
+    _check_no_new_unverified(rollout)
     if has_grown or not plan.first_ids <= first_ids:
         begin_attempt(rollout, plan)
     left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
@@ -158,6 +161,22 @@ def _check_unverified_changes(rollout: Rollout) -> None:
     # A daemon that passed its first check may have been stopped on purpose since, so do not block any change for it.
     checker.record_outages(checked)
     rollout.target.refresh()
+
+
+def _check_no_new_unverified(rollout: Rollout) -> None:
+    """Raise ``PlanChangedError`` if Fuel has deployed an unverified change since the rollout was planned (U42).
+
+    For example, someone may press Deploy Changes while the plan is waiting for confirmation. If the change crashed a
+    daemon, a batch would ignore that daemon as already down, and report success. The next rollout starts by checking
+    these nodes.
+    """
+    unverified = rollout.tracker.list_unverified()
+    if node_ids := [node_id for node_id in unverified if unverified[node_id] != rollout.known_unverified.get(node_id)]:
+        nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
+        raise PlanChangedError(
+            f"Fuel has deployed unverified changes to {nodes} since this rollout was planned",
+            hint=f"to check the services and continue, {RETRY_HINT}",
+        )
 
 
 def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection[str]) -> None:
@@ -280,6 +299,7 @@ def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
     rollout.interruption.check()
     rollout.check_lock()
     rollout.transactions.check_idle()
+    _check_no_new_unverified(rollout)
     saved = _check_saved_changes(rollout, rollout.report.plan, [batch])
     # If the sync could not reach Nailgun, this refresh is needed to record that the sync preceded the transaction.
     rollout.target.refresh()

@@ -7,13 +7,14 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.api import ExitCode, Secret
+from configdb_sync.api import ExitCode, RolloutListener, Secret
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, list_unverified_keys
+from configdb_sync.errors import PlanChangedError
 from tests.core.deploy.conftest import MANAGED_OPTION, NOVA, FuelCloud, format_option_key
-from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 
 SCHEDULER, FATAL = "nova-scheduler", "fatal"
 
@@ -27,6 +28,10 @@ def run_stage(cloud: MemoryCloud) -> None:
 
 def deploy_unverified(cloud: MemoryCloud, key: str, value: Any) -> None:
     cloud.override(key, value, "123")
+    press_deploy_changes(cloud)
+
+
+def press_deploy_changes(cloud: MemoryCloud) -> None:
     run_stage(cloud)
     cloud.deploy_in_fuel()
     cloud.refresh()
@@ -65,6 +70,45 @@ class TestDaemonThatHasDied:
                 run_job(controllers)
         controllers.override(key, 5, "123")
         assert (controllers.deploy().exit_code, controllers.list_values(title)) == (ExitCode.OK, [5, 5, 5])
+
+
+@pytest.mark.parametrize(("key", "title"), [(OPTION, TITLE), ("workers", "workers")], ids=["option", "hiera"])
+@pytest.mark.parametrize("value", [4, BAD])
+class TestFuelDeploysDuringARollout:
+    """The rollout must stop, because its batches would ignore the daemons that Fuel's deployment has crashed."""
+
+    @staticmethod
+    def assert_next_rollout_judges_the_value(cloud: MemoryCloud, key: str, title: str, value: Any) -> None:
+        report = cloud.deploy()
+        if value == BAD:
+            assert (report.exit_code, list_blocked(cloud)) == (ExitCode.PARTIAL, [f'{key} = "bad"'])
+            cloud.override(key, 4, "123")
+            report = cloud.deploy()
+        assert (report.exit_code, cloud.list_values(title)) == (ExitCode.OK, [4, 4, 4])
+
+    def test_before_the_confirmation(self, computes: MemoryCloud, key: str, title: str, value: Any) -> None:
+        def confirm(_plan: object) -> bool:
+            press_deploy_changes(computes)
+            return True
+
+        computes.override(key, value, "123")
+        with pytest.raises(PlanChangedError):
+            computes.deploy(confirm=confirm)
+        self.assert_next_rollout_judges_the_value(computes, key, title, value)
+
+    def test_after_the_first_sync(self, computes: MemoryCloud, key: str, title: str, value: Any) -> None:
+        listener = mock.Mock(RolloutListener, on_sync_done=lambda _: press_deploy_changes(computes))
+        computes.override(key, value, "123")
+        report = computes.deploy(listener=listener)
+        assert list(map(type, report.errors)) == [PlanChangedError]
+        listener.on_batch_start.assert_not_called()
+        self.assert_next_rollout_judges_the_value(computes, key, title, value)
+
+    def test_before_the_baseline(self, computes: MemoryCloud, key: str, title: str, value: Any) -> None:
+        computes.override(key, value, "123")
+        report = computes.deploy(listener=BeforeBatch(1, lambda: press_deploy_changes(computes)))
+        assert (list(map(type, report.errors)), report.deployed_ids) == ([PlanChangedError], ())
+        self.assert_next_rollout_judges_the_value(computes, key, title, value)
 
 
 def test_removal_is_blocked_too(controllers: MemoryCloud) -> None:

@@ -21,6 +21,7 @@ from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import Change
+from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError
@@ -80,6 +81,8 @@ class Rollout:
         interruption: Holds a stop request, which may arrive at any time.
         report: The report to show if the rollout ends now. It lists a batch as undeployed until its checks pass.
         begun_keys: The keys of all started batches, by node ID. The revert instructions are based on these keys.
+        known_unverified: The changes that Fuel had deployed outside a rollout when this rollout was planned, by node
+            ID.
         has_started: Whether the rollout has changed anything. From then on, errors are added to the report instead of
             being raised, so that the operator still receives a report of what was changed.
     """
@@ -101,6 +104,7 @@ class Rollout:
     id: str = field(default_factory=generate_run_id, init=False)
     report: RolloutReport = field(init=False)
     begun_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
+    known_unverified: Mapping[str, UnverifiedChange] = field(default_factory=dict, init=False)
     has_started: bool = field(default=False, init=False)
 
     def __post_init__(self) -> None:
