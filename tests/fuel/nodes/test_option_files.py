@@ -217,6 +217,14 @@ def test_section_goes_with_its_last_option_although_the_file_has_changed_since(n
     assert node.path.read_text() == TEXT
 
 
+@pytest.mark.parametrize("texts", [(), ("9",)], ids=["removed", "replaced"])
+def test_options_that_are_reverted_together_return_to_their_positions(tmp_path: Path, texts: tuple[str, ...]) -> None:
+    content = b"[DEFAULT]\nfirst=1\nsecond=2\nother=3\nfirst=4\nsecond=5\nlast=6"
+    node, titles = Node(tmp_path, content), ["DEFAULT/first", "DEFAULT/second"]
+    assert (node.keep(titles), node.write(dict.fromkeys(titles, texts))) == (None, None)
+    assert (node.write(dict.fromkeys(titles)), node.path.read_bytes()) == (None, content)
+
+
 SECTIONS, NAMES = ["DEFAULT", "libvirt", "new"], ["debug", "debug_x", "a.b", "größe"]
 ALL_TITLES = [f"{section}/{name}" for section in SECTIONS for name in NAMES]
 VALUES = st.sampled_from(["", "1", "a=b:c", "x # y", "[a]", "größe", "%s \\1 &"])

@@ -211,10 +211,13 @@ def write(request):
         }
         with SafeFile(path, file["project"], is_written=True) as target:
             old = new = IniFile(path, target.read_lines())
-            # Make two passes. After the first pass has reverted all options, the file may match one of the backups. The
-            # second pass then restores that backup exactly.
-            for title in sorted(copies) * 2:
-                new, desired[title] = revert_options(new, copies[title], [title]), copies[title].list_texts(title)
+            for title, copy in sorted(copies.items()):
+                new, desired[title] = revert_options(new, copy, [title]), copy.list_texts(title)
+            # The file may now match one of the backups, except for the positions of the reverted options. In that case,
+            # restore the backup exactly.
+            for _, copy in sorted(copies.items()):
+                matching_titles = [title for title in copies if copy.list_texts(title) == desired[title]]
+                new = revert_options(new, copy, matching_titles)
             for title in sorted(desired):
                 new = set_option(new, title, desired[title])
             replace_file(target, old, new, desired)
