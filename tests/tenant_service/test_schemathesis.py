@@ -38,10 +38,11 @@ expected-statuses = ["2xx", "3xx", {_REJECTION_STATUSES}]
 def run_schemathesis(api: Api, directory: Path, examples: int) -> None:
     (directory / "schemathesis.toml").write_text(_SETTINGS)
     base = f"http://127.0.0.1:{api.port}"
+    # All checks are enabled by default. Passing `--checks all` would also enable the one that the settings disable.
     process = subprocess.run(
         [
             *(schemathesis.install(), "--config-file", directory / "schemathesis.toml", "run", f"{base}/openapi.json"),
-            *("--header", f"X-Auth-Token: {api.token}", "--checks", "all", "--generation-deterministic", "--no-color"),
+            *("--header", f"X-Auth-Token: {api.token}", "--generation-deterministic", "--no-color"),
             *("--phases", "examples,coverage,fuzzing", "--max-examples", str(examples)),
         ],
         cwd=directory,
