@@ -406,6 +406,7 @@ class OverridesMachine(RuleBasedStateMachine):
     @rule(sync=st.booleans())
     def delete_state_directory(self, sync: bool) -> None:
         self.optionally_sync_and_check(self.has_fuel_dropped_key)  # The two questions need opposite answers.
+        sync |= self.forget_null_base_values()
         self.cloud.close()
         shutil.rmtree(self.cloud.command_line.state, ignore_errors=True)
         self.was_state_ever_lost = self.are_records_lost = True
@@ -436,6 +437,21 @@ class OverridesMachine(RuleBasedStateMachine):
     def run_stage(self, stage: Stage) -> None:
         self.cloud.sync(stage=stage)
         self.assert_outputs_agree()
+
+    def forget_null_base_values(self) -> bool:
+        """Predict the effect of a lost state on null base values in ``globals``, and return whether there are any.
+
+        ConfigDB also stores null for a base value that is lost, so a sync without records does not trust it. If
+        ``astute`` explains the overridden value, the sync takes the base value from there (U36).
+        """
+        fuel = self.model.fuel
+        node_ids = [node_id for node_id in fuel if fuel[node_id].get("globals", {}).get("workers", REMOVED) is None]
+        self.optionally_sync_and_check(sync=bool(node_ids))
+        for node_id in node_ids:
+            value, fuel_value = self.cloud.read(node_id, "globals")["workers"], fuel[node_id]["astute"]["workers"]
+            if value is not None and value in (fuel_value, self.cloud.read(node_id)["workers"]):
+                fuel[node_id]["globals"]["workers"] = fuel_value
+        return bool(node_ids)
 
     def edit_workers(self, node_id: int, source: str) -> bool:
         """Give ``workers`` in a synced file a new value, as an editor would. Return whether a sync must discard it."""
@@ -626,3 +642,21 @@ def test_outputs_agree_on_an_override_that_ended_before_the_state_was_lost(
     assert machine.cloud.env.sync().exit_code == ExitCode.PARTIAL
     machine.assert_outputs_agree()
     machine.optionally_sync_and_check(sync=True)
+
+
+@pytest.mark.sample("fuel-value")
+@pytest.mark.parametrize(
+    ("value", "source", "base_value"),
+    [(100, "globals", 100), (-1, None, 100), (-1, "globals", None)],
+    ids=["fuel-value", "copy", "unexplained"],
+)
+def test_null_base_value_is_not_trusted_after_the_state_was_lost(
+    tmp_path: Path, value: int, source: str | None, base_value: int | None, request: pytest.FixtureRequest
+) -> None:
+    machine = OverridesMachine(tmp_path)
+    request.addfinalizer(machine.teardown)
+    machine.write_file(machine.create_node("compute"), "globals", {"workers": None})
+    machine.optionally_sync_and_check(sync=True)
+    machine.set_rule(Rule("all", "workers", value, source), kill_after=None, sync=True)
+    machine.delete_state_directory(sync=True)
+    assert machine.cloud.call_api("GET", 1, "values", source="globals") == {"workers": base_value}
