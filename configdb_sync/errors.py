@@ -246,7 +246,7 @@ class OutOfTimeError(ConfigDBSyncError):
 
 
 class PlanChangedError(ConfigDBSyncError):
-    """The plan no longer matches the digest of the plan that the user reviewed. Nothing was changed."""
+    """The plan that the user reviewed is outdated. A sync changes nothing, and a rollout starts no further batch."""
 
 
 class BusError(ConfigDBSyncError):

@@ -83,7 +83,6 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
 def _deploy(rollout: Rollout) -> None:
     """Plan, validate, confirm and run the rollout. The plan does not modify any node until it is confirmed."""
     _finish_earlier_rollout(rollout)
-    rollout.known_unverified = rollout.tracker.list_unverified()
     plan = rollout.target.plan()
     rollout.report = replace(rollout.report, plan=plan)
     if rollout.report.errors or not (plan.batches or plan.pending_ids):
@@ -160,21 +159,29 @@ def _check_unverified_changes(rollout: Rollout) -> None:
     block_failed_unverified(checker, unchecked, rollout.target.change_attempts)
     # A daemon that passed its first check may have been stopped on purpose since, so do not block any change for it.
     checker.record_outages(checked)
+    remaining = rollout.tracker.list_unverified()
+    rollout.known_unverified = {
+        node_id: change for node_id, change in unverified.items() if change == remaining.get(node_id)
+    }
     rollout.target.refresh()
 
 
 def _check_no_new_unverified(rollout: Rollout) -> None:
-    """Raise ``PlanChangedError`` if Fuel has deployed an unverified change since the rollout was planned (U42).
+    """Raise ``PlanChangedError`` if Fuel has deployed an unverified change since the rollout started (U42).
 
     For example, someone may press Deploy Changes while the plan is waiting for confirmation. If the change crashed a
     daemon, a batch would ignore that daemon as already down, and report success. The next rollout starts by checking
     these nodes.
     """
-    unverified = rollout.tracker.list_unverified()
-    if node_ids := [node_id for node_id in unverified if unverified[node_id] != rollout.known_unverified.get(node_id)]:
+    node_ids = [
+        node_id
+        for node_id, change in rollout.tracker.list_unverified().items()
+        if not change.is_checked and change != rollout.known_unverified.get(node_id)
+    ]
+    if node_ids:
         nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
         raise PlanChangedError(
-            f"Fuel has deployed unverified changes to {nodes} since this rollout was planned",
+            f"Fuel has deployed unverified changes to {nodes} since this rollout started",
             hint=f"to check the services and continue, {RETRY_HINT}",
         )
 

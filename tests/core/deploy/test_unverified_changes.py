@@ -86,6 +86,15 @@ class TestFuelDeploysDuringARollout:
             report = cloud.deploy()
         assert (report.exit_code, cloud.list_values(title)) == (ExitCode.OK, [4, 4, 4])
 
+    def test_during_the_planning(self, computes: MemoryCloud, key: str, title: str, value: Any) -> None:
+        deploy_unverified(computes, key, value)
+        computes.override("nova.conf:DEFAULT/other", 1, "1")
+        # Fuel is still deploying when the rollout starts, but has finished by the time that the plan is ready.
+        is_deploying = mock.patch.object(type(computes.transactions), "is_deploying", return_value=True)
+        with is_deploying, pytest.raises(PlanChangedError):
+            computes.deploy()
+        self.assert_next_rollout_judges_the_value(computes, key, title, value)
+
     def test_before_the_confirmation(self, computes: MemoryCloud, key: str, title: str, value: Any) -> None:
         def confirm(_plan: object) -> bool:
             press_deploy_changes(computes)
@@ -109,6 +118,19 @@ class TestFuelDeploysDuringARollout:
         report = computes.deploy(listener=BeforeBatch(1, lambda: press_deploy_changes(computes)))
         assert (list(map(type, report.errors)), report.deployed_ids) == ([PlanChangedError], ())
         self.assert_next_rollout_judges_the_value(computes, key, title, value)
+
+
+@pytest.mark.parametrize("is_checked_meanwhile", [False, True])
+def test_unverified_change_on_a_silent_node_stops_no_rollout(computes: MemoryCloud, is_checked_meanwhile: bool) -> None:
+    def confirm(_plan: object) -> bool:
+        computes.nodes["3"].is_reachable = is_checked_meanwhile
+        run_job(computes)
+        return True
+
+    deploy_unverified(computes, OPTION, 5)
+    computes.override("workers", 4, "1")
+    computes.nodes["3"].is_reachable, computes.selected_ids = False, ["1"]
+    assert computes.deploy(confirm=confirm).exit_code == ExitCode.OK
 
 
 def test_removal_is_blocked_too(controllers: MemoryCloud) -> None:

@@ -81,8 +81,8 @@ class Rollout:
         interruption: Holds a stop request, which may arrive at any time.
         report: The report to show if the rollout ends now. It lists a batch as undeployed until its checks pass.
         begun_keys: The keys of all started batches, by node ID. The revert instructions are based on these keys.
-        known_unverified: The changes that Fuel had deployed outside a rollout when this rollout was planned, by node
-            ID.
+        known_unverified: The changes that Fuel deployed outside a rollout, and that this rollout has already tried to
+            check, by node ID. They do not stop the rollout, even if their node was offline during the check.
         has_started: Whether the rollout has changed anything. From then on, errors are added to the report instead of
             being raised, so that the operator still receives a report of what was changed.
     """
