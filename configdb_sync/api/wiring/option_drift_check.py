@@ -56,7 +56,7 @@ def check_reset_options(session: Session, tracker: DeploymentTracker, source: st
     check itself. Raises ``ConfigDBSyncError`` on failure.
     """
     journal = RolloutJournal(tracker.database, tracker.environment_id)
-    if not list_deployed_options(tracker.list_keys(), None) or journal.load().open_batch:
+    if not list_deployed_options(tracker.list_keys(), None) or journal.load().changing_batch:
         return
     services = get_provider(source).get_services(session)
     if services is None or not (nailgun := session.connect_nailgun(fail_fast=True)):

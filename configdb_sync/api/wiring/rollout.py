@@ -215,7 +215,7 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
         unverified = {node_id: change for node_id, change in tracker.list_unverified().items() if not change.is_checked}
         # Do not take the rollout lock if a batch is unfinished. The lock would make an interrupted batch appear to be
         # running, and would prevent `deploy` from finishing it.
-        has_work = (node_ids or unverified) and journal.load().open_batch is None
+        has_work = (node_ids or unverified) and journal.load().changing_batch is None
         services = get_provider(source).get_services(session) if has_work else None
         if services is None:
             return []

@@ -30,8 +30,8 @@ def find_interrupted_batch(session: Session, database: Database, environment_id:
     cannot be used.
     """
     journal = RolloutJournal(database, environment_id)
-    open_batch = journal.load().open_batch
-    if open_batch is None or open_batch.is_noop:
+    open_batch = journal.load().changing_batch
+    if open_batch is None:
         return None
     if is_rollout_locked(database, session.state.path, environment_id, host=socket.gethostname(), clock=session.clock):
         return None

@@ -37,10 +37,11 @@ def announce_unverified_changes(
     health check after the deployment. Raises ``BusError`` or ``StateError``.
     """
     journal = RolloutJournal(tracker.database, tracker.environment_id)
-    entry = journal.load()
-    if entry.open_transaction and find_interrupted_batch(session, tracker.database, tracker.environment_id) is None:
+    open_batch = journal.load().changing_batch
+    runs_tasks = open_batch is not None and not open_batch.batch.is_direct
+    if runs_tasks and find_interrupted_batch(session, tracker.database, tracker.environment_id) is None:
         return  # This deployment is a batch of a rollout, which has its own checks.
-    batch_ids = entry.open_batch.batch.node_ids if entry.open_batch else ()
+    batch_ids = open_batch.batch.node_ids if open_batch else ()
     nodes = tracker.load()
     keys, unannounced = {}, {}
     for node_id in (nodes.keys() & node_ids).difference(batch_ids):

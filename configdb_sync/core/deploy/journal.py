@@ -82,6 +82,13 @@ class JournalEntry:
             return None
         return self.open_batch
 
+    @property
+    def changing_batch(self) -> OpenBatch | None:
+        """The unfinished batch, or None if there is none or it is a noop run, which does not change any service."""
+        if self.open_batch is None or self.open_batch.is_noop:
+            return None
+        return self.open_batch
+
     def close_batch(self, batch: Batch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
         """Return a copy of the entry in which the batch is finished.
 

@@ -9,6 +9,7 @@ import pytest
 
 from configdb_sync.api import ExitCode, RolloutListener, Secret
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, list_unverified_keys
@@ -90,7 +91,7 @@ class TestFuelDeploysDuringARollout:
         deploy_unverified(computes, key, value)
         computes.override("nova.conf:DEFAULT/other", 1, "1")
         # Fuel is still deploying when the rollout starts, but has finished by the time that the plan is ready.
-        is_deploying = mock.patch.object(type(computes.transactions), "is_deploying", return_value=True)
+        is_deploying = mock.patch.object(FuelTransactions, "is_deploying", return_value=True)
         with is_deploying, pytest.raises(PlanChangedError):
             computes.deploy()
         self.assert_next_rollout_judges_the_value(computes, key, title, value)
@@ -294,6 +295,17 @@ class TestWithStages:
         fuel.deploy()
         assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [7, 7, 7]
         assert fuel.cloud.cli("status", "--exit-code").code == ExitCode.OK
+
+    def test_interrupted_noop_run_does_not_hide_a_crash(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set("workers", 666, role="compute")
+        interruption = mock.patch.object(FuelTransactions, "follow", side_effect=KeyboardInterrupt)
+        with interruption, pytest.raises(KeyboardInterrupt):
+            fuel.env.deploy(noop=True)
+        fuel.engine.advance()
+        for node_id in (2, 3):
+            fuel.get_node(node_id).bad_values = {666: NOVA}
+        fuel.engine.deploy_changes(force=True)
+        assert "workers = 666 failed on nodes 2, 3" in str(self.list_messages(fuel))
 
     def test_watch_finds_the_crash_if_the_deployment_fails_before_the_job(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set("workers", 4, role="compute")

@@ -127,7 +127,7 @@ class OptionEditFinder:
         transactions = self.transactions
         if transactions.nailgun.list_running_transactions(transactions.environment_id):
             return []
-        open_batch = transactions.journal.load().open_batch
+        open_batch = transactions.journal.load().changing_batch
         busy_ids = open_batch.batch.keys if open_batch else {}
         return [
             node_id
