@@ -261,6 +261,14 @@ class RolloutMachine(RuleBasedStateMachine):
         node_id = self.fuel.add_new_node(role)
         for pair in self.shared_pairs & self.holders.keys():
             self.holders[pair].add(node_id)
+        # The node may be installed with an unchecked value. If that value fails, the node has no earlier value of its
+        # own, so it falls back to a good value that the other nodes return to.
+        peer_ids = set(self.unchecked_ids)
+        for (key, value), user_ids in self.former_users.items():
+            has_changed = any(self.look_up(key, user_id) != value for user_id in user_ids & peer_ids)
+            if has_changed and value != BAD and (key, value) not in self.holders:
+                user_ids.add(node_id)
+                self.unchecked_ids.add(node_id)
         self.deploy_in_fuel(force=role == "compute")  # A new compute makes Fuel run Nova's tasks on the controllers.
 
     # The model
