@@ -242,8 +242,8 @@ def lock_rollout(
         except BusyError:
             raise BusyError(
                 f"another rollout is deploying environment {environment_id}",
-                hint="try again when it has finished; the plugin may have started that rollout automatically"
-                " for newly added nodes",
+                hint="try again when it has finished; if a Fuel deployment has just ended, the plugin may still be"
+                " checking the nodes in the background",
             ) from None
         with lease.keep_alive():
             yield lease

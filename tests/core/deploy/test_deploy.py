@@ -264,8 +264,9 @@ def test_second_rollout_is_refused_while_one_is_running(fuel: FuelCloud) -> None
     fuel.env.overrides.set("workers", 9, node=2)
 
     def deploy_again() -> None:
-        with pytest.raises(BusyError, match="another rollout"):
+        with pytest.raises(BusyError, match="another rollout") as raised:
             fuel.env.deploy()
+        assert "checking the nodes in the background" in str(raised.value.hint)
 
     fuel.deploy(listener=AfterSync(1, deploy_again))
     assert len(fuel.engine.starts) == 1
