@@ -140,9 +140,14 @@ class RolloutJournal:
         The result is a pair: the ID of the last transaction before the batch, and the batch's node IDs. The result is
         None if there is no unfinished batch, or if the batch does not run Fuel tasks. The deployment tracker uses this
         method as its ``FindBatchTransaction`` callback.
+
+        The result is also None for a noop run. The tracker ignores noop transactions, so it would mistake Fuel's next
+        real deployment for the batch.
         """
-        open_batch = self.load().open_transaction
-        return (open_batch.previous_id, open_batch.batch.node_ids) if open_batch else None
+        open_batch = self.load().changing_batch
+        if open_batch is None or open_batch.batch.is_direct:
+            return None
+        return open_batch.previous_id, open_batch.batch.node_ids
 
     def save(self, entry: JournalEntry) -> None:
         """Replace the entry."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 import yaml
@@ -18,6 +19,7 @@ from configdb_sync.api.wiring import sources
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.errors import ConfigDBSyncError
 from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
@@ -174,6 +176,13 @@ class FuelCloud:
     def list_batches(self) -> list[str]:
         """Return the nodes of each request to run tasks, such as ``2,3``."""
         return [query.partition("&")[0].removeprefix("nodes=") for query, _ in self.engine.starts]
+
+    def interrupt_noop_run(self) -> None:
+        """Interrupt ``deploy --noop``, so that its batch stays in the journal after Fuel has finished it."""
+        interruption = mock.patch.object(FuelTransactions, "follow", side_effect=KeyboardInterrupt)
+        with interruption, pytest.raises(KeyboardInterrupt):
+            self.env.deploy(noop=True)
+        self.engine.advance()
 
     def list_remaining(self) -> list[str]:
         """Return the nodes that another rollout would deploy."""

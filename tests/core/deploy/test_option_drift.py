@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import json
 from typing import Any
-from unittest import mock
 
 import pytest
 
 from configdb_sync.api import ExitCode
-from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.controllers import set_online
@@ -76,11 +74,18 @@ def test_offline_node_and_open_batch_are_not_asked(fuel: FuelCloud, monkeypatch:
 
 def test_interrupted_noop_run_does_not_hide_an_edit(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
-    with mock.patch.object(FuelTransactions, "follow", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
-        fuel.env.deploy(noop=True)
-    fuel.engine.advance()
+    fuel.interrupt_noop_run()
     fuel.get_node(2).write_options({NEW_OPTION: 700})
     assert EDIT in watch(fuel)
+
+
+def test_interrupted_noop_run_does_not_change_the_plan(fuel: FuelCloud) -> None:
+    fuel.get_node(2).write_options({NEW_OPTION: 700})
+    fuel.get_node(2).restart(NOVA)
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 700, node=2)
+    batches = fuel.env.plan_rollout().batches
+    fuel.interrupt_noop_run()
+    assert fuel.env.plan_rollout().batches == batches
 
 
 def test_file_without_a_reader_counts_only_where_a_rollout_would_write_it(fuel: FuelCloud) -> None:

@@ -296,12 +296,15 @@ class TestWithStages:
         assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [7, 7, 7]
         assert fuel.cloud.cli("status", "--exit-code").code == ExitCode.OK
 
+    def test_interrupted_noop_run_does_not_hide_a_deployment(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set("workers", 9, role="compute")
+        fuel.interrupt_noop_run()
+        fuel.engine.deploy_changes(force=True)
+        assert fuel.list_remaining() == []
+
     def test_interrupted_noop_run_does_not_hide_a_crash(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set("workers", 666, role="compute")
-        interruption = mock.patch.object(FuelTransactions, "follow", side_effect=KeyboardInterrupt)
-        with interruption, pytest.raises(KeyboardInterrupt):
-            fuel.env.deploy(noop=True)
-        fuel.engine.advance()
+        fuel.interrupt_noop_run()
         for node_id in (2, 3):
             fuel.get_node(node_id).bad_values = {666: NOVA}
         fuel.engine.deploy_changes(force=True)

@@ -111,7 +111,7 @@ class FuelTransactions:
         """Return the status of each node according to Nailgun and the rollout journal, by node ID."""
         entry = self.journal.load()
         open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
-        unchecked_ids = {*entry.unrestored, *(entry.open_batch.batch.keys if entry.open_batch else ())}
+        unchecked_ids = {*entry.unrestored, *(entry.changing_batch.batch.keys if entry.changing_batch else ())}
         return {
             node.uid: NodeCondition(
                 _get_obstacle(node, is_ours=node.uid in open_ids),
