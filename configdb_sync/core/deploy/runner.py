@@ -181,7 +181,7 @@ def _check_no_new_unverified(rollout: Rollout) -> None:
     if node_ids:
         nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
         raise PlanChangedError(
-            f"Fuel has deployed unverified changes to {nodes} since this rollout started",
+            f"a Fuel deployment has synced unverified changes to {nodes} since this rollout started",
             hint=f"to check the services and continue, {RETRY_HINT}",
         )
 

@@ -31,7 +31,7 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
     ):
         assert text in result.out
     assert result.out.endswith(
-        "Has the change: node 1\nMay be partially deployed: debug (node 2)\nNot started: node 3\nStopped.\n"
+        "Completed: node 1\nMay be partially deployed: debug (node 2)\nNot started: node 3\nStopped.\n"
     )
     # Nailgun's history shows a complete deployment, which must not count.
     assert [status.progress for status in fuel.env.overrides.list()] == ["deployed on 1 of 3, blocked on 2"]

@@ -58,7 +58,7 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
 
 def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
     if report.deployed_ids:
-        yield f"Has the change: {format_node_ids(report.deployed_ids)}"
+        yield f"Completed: {format_node_ids(report.deployed_ids)}"
     names = ((node_id, format_names(map(format_key, keys))) for node_id, keys in report.undeployed.items() if keys)
     yield from (f"May be partially deployed: {line}" for line in group_by_line(names))
     removals = (
