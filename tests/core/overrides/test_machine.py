@@ -660,3 +660,21 @@ def test_null_base_value_is_not_trusted_after_the_state_was_lost(
     machine.set_rule(Rule("all", "workers", value, source), kill_after=None, sync=True)
     machine.delete_state_directory(sync=True)
     assert machine.cloud.call_api("GET", 1, "values", source="globals") == {"workers": base_value}
+
+
+@pytest.mark.sample("globals-new-value")
+@pytest.mark.parametrize(
+    ("inherited_key", "host"),
+    [(None, "b"), (None, REMOVED), ("nova", "b"), ("nova", "h101")],
+    ids=["new-value", "removal", "raw-override", "fuel-value"],
+)
+@pytest.mark.parametrize("source", ["globals", "override/node"])
+def test_copied_block_stays_complete_if_a_rule_is_set_after_the_state_was_lost(
+    tmp_path: Path, source: str, inherited_key: str | None, host: str, request: pytest.FixtureRequest
+) -> None:
+    machine = OverridesMachine(tmp_path)
+    request.addfinalizer(machine.teardown)
+    machine.deploy([Rule("compute", "nova.ips", ["a"], source)], inherited_key)
+    machine.delete_state_directory(sync=False)
+    machine.set_rule(Rule("all", "nova.db.host", host), kill_after=None, sync=True)
+    assert machine.cloud.call_api("GET", 2, "values", source=source) == {}

@@ -132,7 +132,9 @@ def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str
 
     # Detecting a rewritten file requires the sync record, so this must come after attaching it.
     is_regenerated = stage is Stage.MAIN and source.is_rewritten and is_globals_due(source)
-    evidence = replace(source.evidence, is_rewritten=source.is_rewritten, is_regenerated=is_regenerated)
+    evidence = replace(
+        source.evidence, is_rewritten=source.is_rewritten, added_keys=source.marker.added, is_regenerated=is_regenerated
+    )
     return replace(source, evidence=evidence)
 
 

@@ -22,7 +22,7 @@ See ``find_origin`` for the decision table, ``manual_edits`` for keys that are n
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
@@ -71,6 +71,7 @@ class Evidence:
     Attributes:
         is_rewritten: Whether the file has changed since the last sync and has no marker comment, which indicates that a
             program rewrote it.
+        added_keys: The keys that a sync added to the file, according to its marker comment.
         is_base_file: Whether Fuel uploads the file from Nailgun's data. Any other file is called *computed*.
         is_globals: Whether the file is ``globals.yaml``, which a Fuel task computes from the base files.
         is_regenerated: Whether the file is ``globals.yaml`` and Fuel has just regenerated it from scratch.
@@ -89,6 +90,7 @@ class Evidence:
     """
 
     is_rewritten: bool = False
+    added_keys: Collection[KeyPath] = ()
     is_base_file: bool = False
     is_globals: bool = False
     is_regenerated: bool = False
@@ -166,6 +168,8 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
 
     ``FUEL`` means that the value becomes the base value, even if Fuel was not the author. In A1, a manual deletion is
     accepted too, because undoing it would restore the rest of the mapping, which may contain a retired password.
+
+    In C10 and C14, a key does not count as part of ``globals.yaml`` if a sync added its whole block to that file.
 
     Querying Nailgun costs one request per node, so it happens only for the rows that mention Nailgun.
 
@@ -316,9 +320,13 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
 
     This implements rows C10 to C16 of the table in ``find_origin``.
     """
+    # The globals task did not write a block that a sync added. If one of its keys became a base value, the resulting
+    # partial block would hide the complete block in the base file.
+    is_in_added_block = len(leaf.path) > 1 and leaf.path[:1] in evidence.added_keys
+    is_from_globals_task = evidence.is_globals and not is_in_added_block
     # If this file lacked the key, a rule may have copied it from a base file. A match with Fuel's value then does not
     # show who wrote it.
-    may_be_our_copy = leaf.node_value is ABSENT and not evidence.is_globals
+    may_be_our_copy = leaf.node_value is ABSENT and not is_from_globals_task
     if evidence.is_fuel_value(leaf.path, leaf.file_value) and not may_be_our_copy:
         return Origin.FUEL
     if _is_uncertain_in_base_file(leaf.path, evidence):
@@ -328,7 +336,7 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
         # derived it from another override.
         is_computed_by_fuel = evidence.is_regenerated and not _has_overridden_input(leaf, evidence)
         return Origin.FUEL if is_computed_by_fuel else Origin.UNKNOWN
-    if evidence.is_globals:
+    if is_from_globals_task:
         return Origin.COPY
     # A plugin may have copied the override from the base file, or kept it from the old file. If both files have the
     # same base value, the result is the same.
