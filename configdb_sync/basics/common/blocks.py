@@ -22,7 +22,7 @@ from typing import Any, Generic, TypeVar, TypeVarTuple
 from cachetools import LRUCache
 
 from configdb_sync.basics.common import jsonvalues
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, Serializable, is_json_equal
 
 T = TypeVar("T")
 Inputs = TypeVarTuple("Inputs")
@@ -220,13 +220,13 @@ def cache_large_blocks(function: Callable[[*Inputs], T]) -> Callable[[*Inputs], 
 
 
 @cache_large_blocks
-def hash_block(block: Json) -> str:
+def hash_block(block: Serializable) -> str:
     """Hash a block or part of a block with ``jsonvalues.hash_value``, caching the digest if the value is large."""
     return jsonvalues.hash_value(block)
 
 
 @cache_large_blocks
-def dump_member(key: str, block: Json) -> str:
+def dump_member(key: str, block: Serializable) -> str:
     """Return ``"key":block`` as compact ASCII JSON, for ``jsonvalues.join_members``."""
     return jsonvalues.dumps({key: block})[1:-1]
 

@@ -5,13 +5,15 @@ Schema validation is not sufficient, because it cannot distinguish a deleted ent
 
 from __future__ import annotations
 
-from configdb_sync.basics.common.jsonvalues import Document, Json, hash_value
+from collections.abc import Mapping
+
+from configdb_sync.basics.common.jsonvalues import Json, Serializable, hash_value
 
 _CHECKSUM_KEY = "checksum"
 _CHECKSUM_DIGITS = 16
 
 
-def add_checksum(fields: Document) -> dict[str, Json]:
+def add_checksum(fields: Mapping[str, Serializable]) -> dict[str, Json]:
     """Return ``fields`` together with their checksum."""
     return {**fields, _CHECKSUM_KEY: hash_value(fields)[:_CHECKSUM_DIGITS]}
 

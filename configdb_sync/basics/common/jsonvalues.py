@@ -15,7 +15,7 @@ import marshal
 import re
 import zlib
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
@@ -29,6 +29,9 @@ from configdb_sync.errors import DamagedStateError
 
 Json: TypeAlias = Any
 """None, bool, int, float, str, or a list or dict of these. A recursive alias would need a cast at every use."""
+
+Serializable: TypeAlias = "bool | int | float | str | Sequence[Serializable] | Mapping[str, Serializable] | None"
+"""The parameter type of functions that hash or serialize a value. Unlike ``Json``, it makes mypy reject a set."""
 
 Document: TypeAlias = Mapping[str, Json]
 
@@ -191,7 +194,7 @@ def check_depth(value: Json) -> None:
     raise ValueError("nested too deeply")
 
 
-def dumps(value: Json) -> str:
+def dumps(value: Serializable) -> str:
     """Return compact ASCII JSON, keeping the key order. Raises ``ValueError`` for NaN and infinity."""
     return _COMPACT_ENCODER.encode(value)
 
@@ -202,7 +205,7 @@ def join_members(member_texts: Iterable[str]) -> str:
     return "".join(["{", *fragments[1:], "}"])
 
 
-def compress_json(value: Document, *, chunk_depth: int = 0) -> bytes:
+def compress_json(value: Mapping[str, Serializable | msgspec.Struct], *, chunk_depth: int = 0) -> bytes:
     """Serialize an object as zlib-compressed JSON, the storage format of the state database.
 
     If ``chunk_depth`` is set, the values at that nesting depth are serialized and compressed one at a time. This is
@@ -254,7 +257,7 @@ def decompress_json(body: bytes) -> dict[str, Json]:
     return document
 
 
-def dumps_canonical(value: Json) -> str:
+def dumps_canonical(value: Serializable) -> str:
     """Return compact ASCII JSON with keys sorted by code point, so that equal values give equal text."""
     return _CANONICAL_ENCODER.encode(value)
 
@@ -306,7 +309,7 @@ def is_valid_unicode(text: str) -> bool:
     return True
 
 
-def hash_value(value: Json) -> str:
+def hash_value(value: Serializable) -> str:
     """Return the hexadecimal SHA-256 of a value's canonical JSON."""
     return hashlib.sha256(dumps_canonical(value).encode("ascii")).hexdigest()
 
@@ -317,7 +320,7 @@ def combine_digests(digests: Iterable[tuple[str, str]]) -> str:
     return hashlib.sha256("".join(lines).encode("ascii")).hexdigest()
 
 
-def hash_document(document: Document) -> str:
+def hash_document(document: Mapping[str, Serializable]) -> str:
     """Return a document's hexadecimal digest. Documents have the same digest if ``is_json_equal`` is true for them."""
     return combine_digests((key, hash_value(value)) for key, value in document.items())
 

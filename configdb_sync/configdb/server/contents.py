@@ -26,6 +26,7 @@ from configdb_sync.basics.common.blocks import BlockReader
 from configdb_sync.basics.common.jsonvalues import (
     DamagedValueError,
     Json,
+    Serializable,
     combine_digests,
     decompress,
     describe_type,
@@ -152,7 +153,7 @@ def _collect_members(members: Iterable[tuple[str, Member]]) -> DocumentContent:
     return DocumentContent(members_by_key)
 
 
-def serialize_value(value: Json) -> str:
+def serialize_value(value: Serializable) -> str:
     """Serialize a client's value as JSON.
 
     Raises ``InvalidDataError`` if it contains NUL. PostgreSQL cannot store NUL, and the server must behave the same

@@ -11,7 +11,7 @@ import copy
 import re
 from collections.abc import Callable, Sequence
 
-from configdb_sync.basics.common.jsonvalues import Json, check_depth
+from configdb_sync.basics.common.jsonvalues import Json, Serializable, check_depth
 from configdb_sync.configdb.server.contents import check_value_count, serialize_value
 from configdb_sync.configdb.server.errors import InvalidDataError, KeyPathError, TooLargeError
 
@@ -109,7 +109,7 @@ def _format_key(key: Json) -> str:
     return key if isinstance(key, str) else f"<{type(key).__name__}>"
 
 
-def serialize_within_limits(document: Json, max_bytes: int) -> str:
+def serialize_within_limits(document: Serializable, max_bytes: int) -> str:
     """Serialize the result of a key operation, applying the same limits as to a request body."""
     try:
         check_depth(document)

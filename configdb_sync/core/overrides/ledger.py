@@ -17,13 +17,13 @@ import msgspec
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.blocks import hash_block
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
+from configdb_sync.basics.common.jsonvalues import ABSENT, Absent, Document, Json, Serializable
 from configdb_sync.basics.hiera.keys import KeyPath
 
 _DIGEST_LENGTH = 24
 
 
-def compute_digest(value: JsonOrAbsent) -> str:
+def compute_digest(value: Serializable | Absent) -> str:
     """Return the short digest that represents a value in a ledger. The digest of ``ABSENT`` is an empty string."""
     return "" if value is ABSENT else sys.intern(hash_block(value)[:_DIGEST_LENGTH])
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any
 
-from configdb_sync.basics.common.jsonvalues import dumps_canonical
+from configdb_sync.basics.common.jsonvalues import Serializable, dumps_canonical
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.data_sources import NodeMap
@@ -247,7 +247,7 @@ class Plan(NoTruthValue):
         unsafe_rows = sorted(
             [change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes
         )
-        content = [
+        content: Serializable = [
             self.environment,
             self.environment_change.creates_environment,
             sorted(self.environment_change.data_sources),

@@ -533,8 +533,9 @@ class NailgunClient:
         """
         path = f"/api/clusters/{env}/plugin_links"
         # Nailgun rejects any other field.
-        body = {"title": link.title, "url": link.url, "description": link.description, "hidden": False}
-        content = json_bodies.encode(body)
+        content = json_bodies.encode(
+            {"title": link.title, "url": link.url, "description": link.description, "hidden": False}
+        )
         if link.id is None:
             # Check first, because Nailgun responds with a server error if the environment does not exist.
             self.get_cluster(env)
@@ -557,8 +558,8 @@ class NailgunClient:
         """Create a warning notification for an environment in the Fuel UI and return its ID."""
         # Check first, because Nailgun responds with a server error if the environment does not exist.
         self.get_cluster(env)
-        session, body = self._get_session(), {"topic": "warning", "message": message, "cluster_id": env}
-        call = ApiCall("POST", "/api/notifications", json_bodies.encode(body))
+        content = json_bodies.encode({"topic": "warning", "message": message, "cluster_id": env})
+        session, call = self._get_session(), ApiCall("POST", "/api/notifications", content)
         return self._parse_response(session, call, self._send(session, call), model.parse_notification_id)
 
     def mark_as_read(self, notification_id: int) -> None:

@@ -15,7 +15,7 @@ import msgspec
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.blocks import dump_member
-from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.jsonvalues import Json, Serializable
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.errors import DocumentError
 from configdb_sync.infrastructure.http.transport import HttpResponse
@@ -26,7 +26,7 @@ MAX_MESSAGE_LENGTH = 200
 _WORD = re.compile(r"""[^\s'"\\(),:=\[\]{}<>]{3,}""")
 
 
-def encode(document: dict[str, Json]) -> bytes:
+def encode(document: dict[str, Serializable]) -> bytes:
     """Return an object as JSON text. Raises ``DocumentError`` if it is not a mapping or cannot be serialized."""
     if not isinstance(document, dict):
         raise DocumentError("a ConfigDB document must be a mapping")

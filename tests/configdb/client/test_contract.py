@@ -117,7 +117,7 @@ def test_missing_environment_returns_none(client: ConfigDBClient) -> None:
 def test_documents_round_trip(client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]) -> None:
     """Values and overrides of a node and of the root are merged shallowly (U9, U10)."""
     env_id, definition_ids = sample_environment
-    document = {
+    document: dict[str, Any] = {
         "text": "é\u2028\U0001f600",
         "big": 123456789012345678901234567890,
         "real": 1.0,

@@ -119,7 +119,7 @@ def test_large_values_round_trip_and_are_shared() -> None:
 
 
 def test_large_values_in_the_format_of_0_1_2_are_read() -> None:
-    fields = {
+    fields: dict[str, Any] = {
         "values_digest": "v",
         "file_digests": [],
         "overridden": {"nodes": {"node_value": [LARGE_LIST], "written_values": [[], [{"packed": "small"}]]}},

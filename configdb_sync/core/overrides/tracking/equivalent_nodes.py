@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Json, Serializable, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
@@ -62,8 +62,14 @@ def _expand_option_keys(keys: Collection[KeyPath]) -> set[KeyPath]:
 
 
 def _digest_node(data: NodeData) -> InputDigest:
-    gaps = [
-        [gap.description, gap.position, gap.keys and sorted(gap.keys), gap.unread_file, gap.data_source]
+    gaps: Serializable = [
+        [
+            gap.description,
+            gap.position,
+            None if gap.keys is None else sorted(gap.keys),
+            gap.unread_file,
+            gap.data_source,
+        ]
         for gap in data.gaps
     ]
     ledger = data.ledger

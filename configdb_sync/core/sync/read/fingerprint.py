@@ -17,6 +17,7 @@ import msgspec
 from configdb_sync.basics.common.jsonvalues import (
     EMPTY_DIGEST,
     DamagedValueError,
+    Serializable,
     compress_json,
     decompress_json,
     dumps_canonical,
@@ -91,14 +92,14 @@ def compute_files_digest(
     """
     if snapshot.errors:
         return None
-    settings = [
+    settings: Serializable = [
         __version__,
         nailgun_entry,
         [list(level) for level in levels],
         [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
     ]
     digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
-    inputs: list[Any] = [settings, records_digest, digest_and_target_by_path, sorted(snapshot.option_types)]
+    inputs: list[Serializable] = [settings, records_digest, digest_and_target_by_path, sorted(snapshot.option_types)]
     if snapshot.hiera_yaml is not None:
         inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
     return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()
