@@ -15,6 +15,7 @@ import hypothesis
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
+from configdb_sync.basics.common import optional_steps
 from configdb_sync.basics.common.blocks import SharedDocuments
 from tests.support import fixtures, skips
 from tests.support.command_line import CommandLine, create_command_line
@@ -57,6 +58,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # Background jobs of a shell ignore SIGINT, and the subprocesses of the tests would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+    os.environ[optional_steps.STRICT_VARIABLE] = "1"
     strict = os.environ.get("CI") == "true"
     rules = skips.load_rules(Path(__file__).with_name("skips.txt"))
     config.pluginmanager.register(skips.SkipPolicy(rules, skips.detect_conditions(), strict=strict), "skips")
@@ -88,6 +90,26 @@ def restore_log_levels() -> Iterator[None]:
     yield
     for logger, level in levels.items():
         logger.setLevel(level)
+
+
+@pytest.fixture(autouse=True)
+def internal_errors() -> Iterator[list[str]]:
+    """Fail any test in which an optional step has an unexpected exception, unless the test clears this list (U44).
+
+    Raising the exception is not enough, because the failure policy lets some stages pass after any error.
+    """
+    messages: list[str] = []
+
+    def collect(record: logging.LogRecord) -> bool:
+        if record.levelno >= logging.ERROR:
+            messages.append(record.getMessage())
+        return True
+
+    logger = logging.getLogger(optional_steps.__name__)
+    logger.addFilter(collect)
+    yield messages
+    logger.removeFilter(collect)
+    assert not messages, messages[0]
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Literal, Never
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, reject_removed_arguments
 from configdb_sync.api.wiring.queries import look_up_key, open_stored_nodes
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.api.wiring.tenant_setting import reject_other_tenant, warn_about_other_tenant
+from configdb_sync.api.wiring.tenant_setting import reject_other_tenant
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.layers import PuppetCaller
 from configdb_sync.core.inventory.keys import parse_key
@@ -206,7 +206,7 @@ class Environment:
             options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)
         )
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
-        if stage is None:  # A tenant mismatch must not fail a deployment, so a stage only logs the warning below.
+        if stage is None:  # A tenant mismatch must not fail a deployment, so a stage only logs a warning.
             self.check_tenant()
         job = runs.SyncJob(session, options)
         with supervise(job):
@@ -214,13 +214,7 @@ class Environment:
                 selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
-        # Warn after the run. With an empty state directory, the owner is unknown until the run reads it from ConfigDB.
-        warn_about_other_tenant(session, self.id)
-        job.report_missed_stages()
-        job.report_unverified_changes(report, source)
-        report = replace(report, deployment=job.summarize_deployment(report))
-        job.update_dashboard_link()
-        return report
+        return job.finish(report, source)
 
     def finish_new_nodes(self) -> list[str]:
         """Check the nodes' services after a Fuel deployment, and return the IDs of the checked nodes (U38, U42).

@@ -12,6 +12,7 @@ from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.recount import count_keys
@@ -22,6 +23,8 @@ from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.export import StatusExport, build_export
 from configdb_sync.operations.status.history import StatusHistory
+
+_UNKNOWN_DEPLOYMENTS = DeploymentSummary({}, KeyProgress(None, 0, None), "an internal error occurred")
 
 
 def export_status(session: Session, environment_id: int | None, *, with_html: bool = False) -> StatusExport:
@@ -37,11 +40,13 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
         for synced_id in run_store.list_environments():
             if environment_id in {None, synced_id} and not is_deleted_in_fuel(session, synced_id):
                 check_removed_nodes(session, synced_id)
-                deployments[synced_id] = refresh_deployments(session, synced_id)
+                deployments[synced_id] = _UNKNOWN_DEPLOYMENTS
+                with OptionalSteps().guard(Step.TRACKING):
+                    deployments[synced_id] = refresh_deployments(session, synced_id)
         for synced_id in deployments:
             with log_tracking_errors():
                 check_interrupted_batch(session, registry.database, synced_id)
-            check_stages(session, synced_id)
+                check_stages(session, synced_id)
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(registry, history, service_api, environment_id, with_html=with_html)
@@ -67,9 +72,11 @@ def _count_keys(session: Session, tracker: DeploymentTracker, summary: Deploymen
 
     If ConfigDB is unavailable, the counts from the last check are returned, and the pending count is None.
     """
-    try:
-        with session.open_client(policy=NO_RETRIES) as client:
-            open_view = partial(build_view, session, client, tracker.environment_id)
-            return count_keys(tracker, summary, client, session.clock.now(), open_view)
-    except ConfigDBSyncError:
-        return KeyProgress(None, summary.progress.synced, summary.progress.deployed)
+    with (
+        suppress(ConfigDBSyncError),
+        OptionalSteps().guard(Step.COUNTS),
+        session.open_client(policy=NO_RETRIES) as client,
+    ):
+        open_view = partial(build_view, session, client, tracker.environment_id)
+        return count_keys(tracker, summary, client, session.clock.now(), open_view)
+    return KeyProgress(None, summary.progress.synced, summary.progress.deployed)

@@ -107,7 +107,7 @@ class Watcher:
                     # transaction is running.
                     with log_tracking_errors():
                         check_interrupted_batch(self.session, database, environment_id)
-                    check_stages(self.session, environment_id)
+                        check_stages(self.session, environment_id)
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))

@@ -9,8 +9,7 @@ from __future__ import annotations
 import os
 import sys
 import threading
-import traceback
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, Self
@@ -21,7 +20,9 @@ from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.private_files import write_file_atomically
+from configdb_sync.basics.common.redaction import locate_exception
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
 from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
@@ -34,10 +35,11 @@ from configdb_sync.core.sync.stages import (
     FailurePolicy,
     apply_policy_to_error,
     apply_policy_to_report,
+    format_missing_log,
     format_stage_error,
     format_stage_log,
 )
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, OutOfTimeError, SettingsError
 
 CLEANUP_TIMEOUT_SECONDS = 1.0
 
@@ -124,10 +126,17 @@ class StageTask:
             # The log is world-readable, and the error's message may contain a secret.
             return self._log_error_and_get_exit_code(_build_internal_error(error), ExitCode.INTERNAL)
 
-    def log_report_and_get_exit_code(self, report: Report, statuses: Mapping[str, str] | None) -> ExitCode:
-        """Print the log of a run and return the task's exit code. ``statuses`` are the nodes' statuses in Nailgun."""
-        result = apply_policy_to_report(report, self.stage, self.policy, statuses)
-        click.echo(add_environment("\n".join(format_stage_log(report, result)), report.environment))
+    def publish_report(self, report: Report, job: SyncJob, writer: ResultWriter) -> ExitCode:
+        """Save the report file, print the log of a sync, and return the task's exit code."""
+        result = apply_policy_to_report(report, self.stage, self.policy, job.node_statuses)
+        log = format_missing_log(result)
+        with job.optional_steps.guard(Step.REPORT):
+            writer.save(report)
+            log = "\n".join(format_stage_log(report, result))
+        # A sync that has timed out must exit now, and may be hanging in the state database.
+        if not isinstance(report.fatal_error, OutOfTimeError):
+            job.save_internal_errors()
+        click.echo(add_environment(log, report.environment))
         return result.exit_code
 
     def _log_error_and_get_exit_code(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
@@ -140,9 +149,8 @@ class StageTask:
 
 def _build_internal_error(error: Exception) -> ConfigDBSyncError:
     """Build an error that reports an unexpected exception's type and location, but omits its message."""
-    frame = traceback.extract_tb(error.__traceback__)[-1]
     return ConfigDBSyncError(
-        f"internal error: {type(error).__name__} in {Path(frame.filename).name}, line {frame.lineno}",
+        f"internal error: {locate_exception(error)}",
         hint="run the same command without --stage to see the details, and report the bug",
     )
 
@@ -175,9 +183,9 @@ def sync(
         """Save the report file, print the report or the task's log, and return the command's exit code."""
         if report.fatal_error is not None:
             replace_parameter_names_in_error(report.fatal_error)
+        if task is not None and current_job is not None:
+            return task.publish_report(report, current_job, writer)
         writer.save(report)
-        if task is not None:
-            return task.log_report_and_get_exit_code(report, None if current_job is None else current_job.node_statuses)
         writer.show(report)
         return report.exit_code
 

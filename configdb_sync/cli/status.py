@@ -149,7 +149,7 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
                 f" {FAILURE_HINT}."
             )
             yield add_environment(note, finding.environment)
-        elif finding.kind in {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED}:
+        elif finding.kind in {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED, FindingKind.INTERNAL_ERROR}:
             yield f"Environment {finding.environment}: {finding.text}."
 
 

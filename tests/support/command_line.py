@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.api.wiring import embedded
+from configdb_sync.basics.common.optional_steps import STRICT_VARIABLE
 from configdb_sync.cli.main import main
 from configdb_sync.infrastructure.http import session
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport
@@ -125,7 +126,7 @@ class _RecordingTransport:
 def create_command_line(state: Path, patch: pytest.MonkeyPatch) -> CommandLine:
     """Return a ``CommandLine`` that ignores this machine's settings and records its ConfigDB requests."""
     for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
-        if name != "CONFIGDB_SYNC_FIXTURES":
+        if name not in {"CONFIGDB_SYNC_FIXTURES", STRICT_VARIABLE}:
             patch.delenv(name)
     patch.setenv("COLUMNS", "80")
     # Tables are laid out as on a terminal, although the output is captured.

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.optional_steps import STRICT_VARIABLE
 
 TIMEOUT_SECONDS = 120
 
@@ -20,7 +21,7 @@ def build_environ(state: Path, **variables: str) -> dict[str, str]:
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("OS_", "CONFIGDB_SYNC_"))}
     for name in ("HOME", "USER", "LOGNAME"):
         environ.pop(name, None)
-    return environ | {"CONFIGDB_SYNC_STATE": str(state)} | variables
+    return environ | {"CONFIGDB_SYNC_STATE": str(state), STRICT_VARIABLE: "1"} | variables
 
 
 def build_command(*arguments: object) -> list[str]:

@@ -180,7 +180,8 @@ def deploy(
         )
         report = run_rollout(rollout)
     if report.problems:
-        check_stages(session, request.environment_id)
+        with log_tracking_errors():
+            check_stages(session, request.environment_id)
     if report.has_started:
         notify_fuel(session, request.environment_id)
     return report

@@ -8,7 +8,6 @@ from contextlib import closing, suppress
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
 from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
 from configdb_sync.infrastructure.store.database import Database
@@ -51,10 +50,10 @@ def check_interrupted_batch(session: Session, database: Database, environment_id
 def check_stages(session: Session, environment_id: int) -> bool:
     """Return whether Fuel skipped one of the plugin's stages, and open or resolve the corresponding finding.
 
-    If the check fails, no error is raised and the finding is left unchanged.
+    If Nailgun is unavailable, the finding is left unchanged. Other failures raise ``ConfigDBSyncError``.
     """
     missed = None
-    with log_tracking_errors(), closing(session.open_database()) as database:
+    with closing(session.open_database()) as database:
         stage_runs = StageRuns.load(database, environment_id)
         if not any(deployment_id for _, deployment_id in stage_runs.runs):
             return False

@@ -15,14 +15,16 @@ from configdb_sync.api.wiring.node_selection import select_node_ids
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import NodeSource, can_forget_nodes, get_provider, open_source
+from configdb_sync.api.wiring.tenant_setting import warn_about_other_tenant
 from configdb_sync.api.wiring.tracking import find_running_deployment, open_tracker, refresh_deployments
 from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
-from configdb_sync.core.overrides.tracking.recorders import SyncTracker, log_tracking_errors
+from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
 from configdb_sync.core.sync.locked_run import RunSession
@@ -34,7 +36,8 @@ from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.infrastructure.store.runs import RunInfo
-from configdb_sync.operations.findings.lifecycle import record_sync
+from configdb_sync.operations.findings.lifecycle import record_internal_errors, record_sync
+from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.tenants.task import TaskOwners
 
 _LOG = logging.getLogger(__name__)
@@ -181,6 +184,7 @@ class SyncJob:
         self.deadline = Deadline(session.clock, time_limit)
         self.node_statuses: Mapping[str, str] | None = None
         """Nailgun's status of each node before the run, by node ID. None unless Nailgun has responded."""
+        self.optional_steps = OptionalSteps()
         self._session = session
         self._options = options
         self._stage_name = None if options.stage is None else options.stage.value
@@ -191,6 +195,10 @@ class SyncJob:
         """Lock the environment, sync it and store the report. Errors from ``RunSession.sync`` are propagated."""
         session, settings = self._session, self._session.settings
         self.node_statuses = run.statuses
+        deployment_id = None
+        if self._stage_name:
+            with self.optional_steps.guard(Step.HISTORY):
+                deployment_id = find_running_deployment(session, self._options.environment)
         run_info = RunInfo(
             id=session.run_id,
             environment=self._options.environment,
@@ -199,11 +207,11 @@ class SyncJob:
             host=socket.gethostname(),
             pid=os.getpid(),
             stage=self._stage_name,
-            deployment=find_running_deployment(session, self._options.environment) if self._stage_name else None,
+            deployment=deployment_id,
             environment_name=None if run.node_list is None else run.node_list.environment_name,
         )
         self._run_session = RunSession(
-            run,
+            replace(run, optional_steps=self.optional_steps),
             run_info,
             session.state.path,
             self.deadline,
@@ -228,7 +236,30 @@ class SyncJob:
             with suppress(ConfigDBSyncError):
                 self._run_session.save_partial_report(self._progress.build_report())
 
-    def summarize_deployment(self, report: Report) -> DeploymentSummary | None:
+    def finish(self, report: Report, source: str | Path) -> Report:
+        """Run the optional steps that follow a sync, and return the completed report. No error is raised (U44)."""
+        steps = self.optional_steps
+        # With an empty state directory, the owner is unknown until the sync has read it from ConfigDB.
+        with steps.attempt(Step.WARNINGS):
+            warn_about_other_tenant(self._session, self._options.environment)
+        with steps.attempt(Step.FINDINGS):
+            self._report_missed_stages()
+        with steps.attempt(Step.NOTIFICATIONS):
+            self._report_unverified_changes(report, source)
+        with steps.attempt(Step.COUNTS):
+            report = replace(report, deployment=self._summarize_deployment(report))
+        with steps.attempt(Step.LINK):
+            self._update_dashboard_link()
+        self.save_internal_errors()
+        return replace(report, internal_errors=dict(steps.failures))
+
+    def save_internal_errors(self) -> None:
+        """Store the optional steps' unexpected exceptions as a finding, which ``status`` shows. No error is raised."""
+        if failures := self.optional_steps.failures:
+            with self.optional_steps.attempt(Step.FINDINGS), closing(self._session.open_database()) as database:
+                record_internal_errors(FindingStore(database, self._session.clock), self._options.environment, failures)
+
+    def _summarize_deployment(self, report: Report) -> DeploymentSummary | None:
         """Return a summary of which overridden keys are deployed.
 
         A summary is built in two cases:
@@ -236,37 +267,33 @@ class SyncJob:
         - The sync ran as the ``post`` stage.
         - The sync did not run as a stage, and it changed overridden keys.
 
-        In all other cases, the result is None. Errors are logged instead of being raised.
+        In all other cases, the result is None.
         """
         stage, environment_id = self._options.stage, self._options.environment
         if stage is not Stage.POST and (stage is not None or not report.changed_keys):
             return None
-        summary = None
-        with log_tracking_errors():
-            if self.deadline.remaining_seconds >= _REFRESH_SECONDS:
-                summary = refresh_deployments(self._session, environment_id)
-            else:
-                with open_tracker(self._session, environment_id) as tracker:
-                    summary = tracker.summarize("the sync did not have enough time left to query Nailgun")
-        return summary
+        if self.deadline.remaining_seconds >= _REFRESH_SECONDS:
+            return refresh_deployments(self._session, environment_id)
+        with open_tracker(self._session, environment_id) as tracker:
+            return tracker.summarize("the sync did not have enough time left to query Nailgun")
 
-    def report_missed_stages(self) -> None:
+    def _report_missed_stages(self) -> None:
         """At the end of a deployment, post a notification to the Fuel UI if Fuel skipped a stage (F10)."""
         if self._options.stage is Stage.POST and self.deadline.remaining_seconds >= _LINK_UPDATE_SECONDS:
             environment_id = self._options.environment
             if check_stages(self._session, environment_id):
                 notify_fuel(self._session, environment_id)
 
-    def report_unverified_changes(self, report: Report, source: str | Path) -> None:
+    def _report_unverified_changes(self, report: Report, source: str | Path) -> None:
         """Notify the Fuel UI if Fuel is about to deploy changes that no rollout has verified (U42).
 
-        This happens in the ``main`` stage, before Fuel's tasks run. Failures are only logged.
+        This happens in the ``main`` stage, before Fuel's tasks run.
         """
         if self._options.stage is not Stage.MAIN or self.deadline.remaining_seconds < _REFRESH_SECONDS:
             return
         # Skip the nodes that the sync could not read, to avoid waiting for an unresponsive node again.
         node_ids = {node.plan.node for node in report.nodes if node.plan.examined_sources}
-        with log_tracking_errors(), open_tracker(self._session, self._options.environment) as tracker:
+        with open_tracker(self._session, self._options.environment) as tracker:
             if any(
                 node.unverified or any(entry.is_unverified for entry in node.keys) for node in tracker.load().values()
             ):
@@ -275,24 +302,16 @@ class SyncJob:
 
                 announce_unverified_changes(self._session, tracker, source, node_ids)
 
-    def update_dashboard_link(self) -> None:
+    def _update_dashboard_link(self) -> None:
         """During a deployment, point the dashboard link in the Fuel UI at the status page.
 
-        If the sync is about to reach its deadline, the update is postponed until the next run. Failures are only
-        logged.
+        If the sync is about to reach its deadline, the update is postponed until the next run.
         """
         stage, page_url = self._options.stage, get_page_url(self._session.settings)
         # The `pre` stage updates the link even if the status page is disabled, so that an obsolete link is removed.
         should_update = stage is Stage.PRE or (stage is not None and page_url is not None)
         if not should_update or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
             return
-        try:
-            client = self._session.connect_nailgun(fail_fast=True)
-            if client is not None:
-                with client:
-                    update_link(client, self._options.environment, page_url)
-        except ConfigDBSyncError as error:
-            _LOG.warning("the link in the Fuel UI was not updated: %s", error)
-        except Exception as error:
-            # The log is world-readable, and the message of an unexpected error may contain a secret.
-            _LOG.warning("the link in the Fuel UI was not updated: %s", type(error).__name__)
+        if (client := self._session.connect_nailgun(fail_fast=True)) is not None:
+            with client:
+                update_link(client, self._options.environment, page_url)

@@ -13,6 +13,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
 from configdb_sync.errors import ConfigDBSyncError
@@ -82,6 +83,12 @@ def describe_exception(error: BaseException) -> str:
         first_line, _, _ = str(error).partition("\n")  # The other lines may quote the row.
         return f"{name}: {first_line}"
     return f"{name} (the message is not shown, because it may contain a secret)"
+
+
+def locate_exception(error: BaseException) -> str:
+    """Return a raised exception's type and location, such as ``KeyError in run.py, line 12``, without its message."""
+    frame = traceback.extract_tb(error.__traceback__)[-1]
+    return f"{type(error).__name__} in {Path(frame.filename).name}, line {frame.lineno}"
 
 
 def redact_tracebacks() -> None:

@@ -63,7 +63,7 @@ Once a settings source defines either variable, credentials from sources with lo
 """
 NON_SETTING_VARIABLES = frozenset(
     {
-        *("SETTINGS", "FAILPOINT", "PYTHON", "PYTHONS", "RUNTIME", "CONDA_CHANNEL"),
+        *("SETTINGS", "FAILPOINT", "STRICT", "PYTHON", "PYTHONS", "RUNTIME", "CONDA_CHANNEL"),
         *("CACHE", "PACKAGES", "FIXTURES", "TEST_SHELL", "NODE_RUBY", "CONTRACT_URL"),
     }
 )

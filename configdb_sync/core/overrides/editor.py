@@ -15,6 +15,7 @@ from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides import validation
@@ -505,6 +506,7 @@ class OverrideEditor(OverrideView):
         access = self._require_access()
         conflicts: list[ConfigDBSyncError] = []
         changed_nodes: dict[str, ChangedNode] = {}
+        optional_steps = OptionalSteps()
         try:
             for _ in range(_MAX_TRIES):
                 conflicts, nodes = [], []
@@ -523,14 +525,17 @@ class OverrideEditor(OverrideView):
                     except ConflictError as error:
                         conflicts.append(error.with_context(node=data.node.id))
                     if data.node.id not in self._missing_ids:
-                        changed_nodes[data.node.id] = ChangedNode.build(rendering, self._get_tracked(data.node).keys)
+                        with optional_steps.guard(Step.COUNTS):
+                            changed_nodes[data.node.id] = ChangedNode.build(
+                                rendering, self._get_tracked(data.node).keys
+                            )
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.is_same_version(rule_set) and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
         except ConfigDBSyncError as error:
             conflicts.append(error)
-        access.record_nodes(changed_nodes, keys, not conflicts)
+        access.record_nodes(changed_nodes, keys, not conflicts and not optional_steps.failures)
         return tuple(conflicts)
 
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.report.formats import render_for_storage
 from configdb_sync.core.sync.report.outcome import Report
@@ -66,7 +67,8 @@ class RunSession:
                 self._discard_run_record(journal)
                 return report
             self._update_approvals(report)
-            self.on_finished(self.run, report)
+            with self.run.optional_steps.guard(Step.FINDINGS):
+                self.on_finished(self.run, report)
             self._record_finished_run(journal, report)
             return report
 
@@ -130,17 +132,27 @@ class RunSession:
 
     def _discard_run_record(self, journal: RunJournal) -> None:
         journal.discard()
-        self.run.owners.mark_run_finished(self.run.options.environment)
+        self._update_status()
 
     def _record_finished_run(self, journal: RunJournal, report: Report) -> None:
-        journal.finish(
-            report.outcome, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
-        )
-        self.run.owners.mark_run_finished(self.run.options.environment)
+        totals: Mapping[str, int | str] = {}
+        stored_report = None
+        # The outcome is stored even without a report, because it proves that the stage has run.
+        with self.run.optional_steps.guard(Step.REPORT):
+            totals = report.totals
+            stored_report = render_for_storage(report)
+        with self.run.optional_steps.guard(Step.HISTORY):
+            journal.finish(report.outcome, totals, stored_report, self.run.nodes.list_ids(), self.keep_runs)
+        self._update_status()
 
     def _record_aborted_run(
         self, journal: RunJournal, error: ConfigDBSyncError, outcome: str, exit_code: ExitCode
     ) -> None:
         self.progress.stop(error)
-        journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
-        self.run.owners.mark_run_finished(self.run.options.environment)
+        with self.run.optional_steps.guard(Step.HISTORY):
+            journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
+        self._update_status()
+
+    def _update_status(self) -> None:
+        with self.run.optional_steps.guard(Step.STATUS):
+            self.run.owners.mark_run_finished(self.run.options.environment)

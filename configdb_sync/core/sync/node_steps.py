@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cache, partial
 
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera.layouts import NodeFacts, extract_facts
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
@@ -62,8 +63,9 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     """
     plan, paths = node.plan, node.map_sources_to_paths()
     documents = load_documents(node, paths)
-    for node_values in documents.values():
-        log_attribution(node, node_values)
+    with node.optional_steps.guard(Step.REPORT):
+        for node_values in documents.values():
+            log_attribution(node, node_values)
 
     facts = _extract_base_facts(node, documents) or node.facts
     identifier, rules = NodeIdentifier(node.context.run), node.context.rules.rule_set.rules
@@ -78,11 +80,13 @@ def _plan_documents(node: OpenNode) -> NodeWork:
         rendering, corrected_documents = follow_plugin_copies(node, rule_set, rendering, documents)
         documents |= corrected_documents
     if rendering is not None:
-        log_rule_outcomes(rendering, rule_set)
+        with node.optional_steps.guard(Step.REPORT):
+            log_rule_outcomes(rendering, rule_set)
 
     decisions = _decide_documents(node, documents, rendering)
     if rendering is not None and node.supports_writes:
-        plan.warnings += find_override_warnings(node, rendering, rule_set, decisions)
+        with node.optional_steps.guard(Step.WARNINGS):
+            plan.warnings += find_override_warnings(node, rendering, rule_set, decisions)
     for error in plan.problems:
         if error.file and error.data_source not in decisions and is_affected_by_overrides(node, error, rendering):
             plan.failed_override_files.append(error.file)
@@ -98,7 +102,8 @@ def _decide_documents(
 
     def decide(data_source: str) -> Decision:
         decision = decide_with_overrides(node, documents[data_source], rendering)
-        log_decision(node, decision)
+        with node.optional_steps.guard(Step.REPORT):
+            log_decision(node, decision)
         if node.supports_writes:
             add_notes_and_problems(node, decision, get_masker)
         add_change(node, decision, rendering, get_masker)

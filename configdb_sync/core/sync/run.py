@@ -15,6 +15,7 @@ from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
 from configdb_sync.core.inventory.storage import find_missing_ids, list_indexed_ids, load_inventory
 from configdb_sync.core.overrides.ledger import KeyDigest
@@ -140,7 +141,8 @@ class Run(RunInputs):
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         context.remote.register_with_owners()
         context.remote.store_secret_fields()
-        self.owners.mark_run_started(options.environment, self.run_id)
+        with self.optional_steps.guard(Step.STATUS):
+            self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
 
         def sync_node(snapshot: NodeSnapshot | NodeError) -> NodeReport:
@@ -166,12 +168,15 @@ class Run(RunInputs):
         node_ids = list(self.nodes.list_ids())
         if self.journal is not None:
             # A run may reach its time limit, so the nodes that have waited longest go first.
-            node_ids = self.journal.sort_by_last_sync(node_ids)
+            with self.optional_steps.guard(Step.HISTORY):
+                node_ids = self.journal.sort_by_last_sync(node_ids)
         context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
         if self.journal is not None:
-            self.journal.record_selection(node_ids)
+            with self.optional_steps.guard(Step.HISTORY):
+                self.journal.record_selection(node_ids)
         if self.tracker is not None:
-            context = replace(context, tracked_keys=self.tracker.load_digests())
+            with self.optional_steps.attempt(Step.TRACKING):
+                context = replace(context, tracked_keys=self.tracker.load_digests())
         return context, node_ids
 
     def _record_node(self, progress: RunProgress, node_id: str, report: NodeReport) -> None:
@@ -179,27 +184,30 @@ class Run(RunInputs):
         self.listener.on_node_done(node_id, len(report.problems), has_changes=report.plan.has_changes)
         progress.add_node(node_id, report)
         if not report.plan.is_skipped and self.journal is not None:
-            problems = [Problem.from_error(error, self.options.environment) for error in report.failures]
-            self.journal.record_node(report.journal_entry, problems)
+            with self.optional_steps.guard(Step.HISTORY):
+                problems = [Problem.from_error(error, self.options.environment) for error in report.failures]
+                self.journal.record_node(report.journal_entry, problems)
 
     def _store_results(self, context: RunContext, progress: RunProgress, node_ids: list[str]) -> None:
         """Store the node index, tracked keys, fingerprints and FQDNs after all nodes have been processed."""
         plans = [report.plan for report in progress.reports]
-        progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
-        progress.removed_ids = self._find_removed_ids(context, plans)
+        with self.optional_steps.guard(Step.FINDINGS):
+            progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
+            progress.removed_ids = self._find_removed_ids(context, plans)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
+        context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
         is_tracked = True
         if self.tracker is not None and self.source.supports_writes:
             is_tracked = self._track_keys(self.tracker, context, progress)
-        fingerprints = {
-            report.plan.node: encode_fingerprint(report.fingerprint)
-            for report in progress.reports
-            if report.fingerprint is not None
-        }
-        # If tracking failed, do not save fingerprints. The watcher would skip nodes whose keys it needs to recount.
-        if is_tracked:
-            context.records.save_fingerprints(fingerprints)
-        context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
+        # After a failure, the next sync and the watcher must examine the nodes again to make up for the missing work.
+        if is_tracked and not self.optional_steps.failures:
+            with self.optional_steps.guard(Step.FINGERPRINTS):
+                fingerprints = {
+                    report.plan.node: encode_fingerprint(report.fingerprint)
+                    for report in progress.reports
+                    if report.fingerprint is not None
+                }
+                context.records.save_fingerprints(fingerprints)
         # A partial sync only reports missing nodes. Only a full sync records them as missing.
         if self.options.within is not None:
             progress.missing_ids = tuple(sorted(self.options.within.difference(node_ids), key=natural_sort_key))
@@ -213,8 +221,20 @@ class Run(RunInputs):
         checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
         checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
         has_failed_write = any(len(report.problems) > len(report.plan.problems) for report in reports)
-        is_complete = progress.fatal_error is None and not has_failed_write
-        return tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
+        is_complete = progress.fatal_error is None and not has_failed_write and not self.optional_steps.failures
+        untracked_ids = {report.plan.node for report in reports if report.written_sources}
+        is_saved = False
+        # If the tracked keys could not be loaded, the observations lack the removed overrides, and would erase them.
+        if context.tracked_keys is not None:
+            with self.optional_steps.attempt(Step.TRACKING):
+                observations = [report.observation for report in reports if report.observation]
+                tracker.record(observations, checks, is_complete)
+                untracked_ids.difference_update(observation.node_id for observation in observations)
+                is_saved = True
+        if Step.TRACKING in self.optional_steps.failures:
+            with self.optional_steps.attempt(Step.TRACKING):
+                tracker.mark_untracked(untracked_ids)
+        return is_saved
 
     def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
         """Return the IDs of all nodes found in the source, or None if the sync was limited to selected nodes."""

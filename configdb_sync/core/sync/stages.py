@@ -16,6 +16,7 @@ from enum import Enum
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.optional_steps import describe_failures
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems, group_by_line
 from configdb_sync.core.overrides.derived_values import GLOBALS
@@ -156,8 +157,18 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
         yield f"not processed: {shorten_message(format_names(report.unattempted_nodes))}"
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
+    elif report.internal_errors and not report.problems:
+        yield f"warning: the files are synced, despite an {describe_failures(report.internal_errors)}; report this bug"
     else:
         yield f"{_format_status(result)}: {_suggest_next_step(report, result)}{_format_override_progress(report)}"
+
+
+def format_missing_log(result: StageResult) -> str:
+    """Return the only log line of a stage whose report could not be formatted (U44)."""
+    status = "warning" if result.exit_code is ExitCode.OK else "failed"
+    return (
+        f"{status}: the sync has ended, but its log is missing because of an internal error; run `configdb-sync status`"
+    )
 
 
 def _describe_uploaded_edits(report: Report) -> Iterator[tuple[str, str]]:

@@ -183,7 +183,7 @@ class RunJournal:
         self,
         exit_code: ExitCode,
         totals: Mapping[str, Any],
-        report: Mapping[str, Any],
+        report: Mapping[str, Any] | None,
         node_ids: Iterable[str],
         keep_runs: int,
     ) -> None:
@@ -232,13 +232,14 @@ class RunJournal:
             self._unwritten_results = []
 
     def _write_outcome_and_report(
-        self, connection: Connection, run_columns: Mapping[str, Any], report: Mapping[str, Any]
+        self, connection: Connection, run_columns: Mapping[str, Any], report: Mapping[str, Any] | None
     ) -> None:
         run_id, finished_at = self._run_info.id, self._clock.now().timestamp()
         connection.execute(sa.update(RUNS).where(RUNS.c.id == run_id).values(finished=finished_at, **run_columns))
         connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == run_id, IS_WAITING))
         connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run_id))
-        connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report, chunk_depth=3)))
+        if report is not None:
+            connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report, chunk_depth=3)))
 
     def _write_node_results(self, connection: Connection, results: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
         """Store the results of nodes, and replace their open problems."""

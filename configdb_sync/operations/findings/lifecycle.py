@@ -9,10 +9,11 @@ Functions that take a store or a run raise ``StateError`` if the state database 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
@@ -72,6 +73,10 @@ def record_sync(run: Run, report: Report) -> None:
             return finding.node in nodes and _is_fixed_on_node(finding, nodes[finding.node], options)
         if finding.kind is FindingKind.OVERRIDE_EXPIRED:
             return is_complete
+        if finding.kind is FindingKind.INTERNAL_ERROR:
+            # If a later stage of the same deployment resolved the finding, the operator would never see it.
+            is_new_attempt = options.stage in {None, Stage.PRE} and not options.is_narrowed
+            return is_new_attempt and bool(synced_ids) and not run.optional_steps.failures
         if finding.kind in {FindingKind.PENDING, FindingKind.RUN_MISSING}:
             return report.outcome is ExitCode.OK and not options.is_narrowed
         return finding.kind is FindingKind.RUN_FAILED and report.outcome is ExitCode.OK
@@ -209,6 +214,15 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
     )
 
 
+def record_internal_errors(store: FindingStore, environment_id: int, failures: Mapping[Step, str]) -> None:
+    """Open a finding for the unexpected exceptions in a sync's optional steps (U44)."""
+    text = (
+        f"a sync had an {describe_failures(failures)}. This did not affect the nodes' files. Report the traceback"
+        " in the sync's log, and run `configdb-sync sync` to try again"
+    )
+    store.save(environment_id, [Finding(environment_id, FindingKind.INTERNAL_ERROR, text)], lambda _: False)
+
+
 def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: Collection[str]) -> None:
     """Replace the stored list of removed nodes with ``removed_ids``, and resolve the findings for these nodes.
 
@@ -277,6 +291,8 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     def was_rechecked(finding: Finding) -> bool:
         if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
+        if finding.kind is FindingKind.INTERNAL_ERROR:
+            return False  # Only a sync repeats the step that failed.
         # A plan contains no deployment information. Deployment findings are updated from Nailgun's history and the
         # rollout journal instead.
         if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.STAGE_MISSED, *JOURNAL_KINDS}:

@@ -39,6 +39,7 @@ class FindingKind(StrEnum):
     SERVICE_DOWN = "service-down"
     ROLLOUT_INTERRUPTED = "rollout-interrupted"
     STAGE_MISSED = "stage-missed"
+    INTERNAL_ERROR = "internal-error"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
@@ -82,6 +83,7 @@ HEADLINES = {
     FindingKind.SERVICE_DOWN: "a deployment has left services down",
     FindingKind.ROLLOUT_INTERRUPTED: "a rollout was interrupted",
     FindingKind.STAGE_MISSED: "a deployment skipped one of the plugin's stages",
+    FindingKind.INTERNAL_ERROR: "a sync had an internal error",
     FindingKind.RUN_FAILED: "the last run failed",
     FindingKind.RUN_MISSING: "there has been no recent run",
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",

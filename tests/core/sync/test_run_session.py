@@ -167,10 +167,9 @@ class Tracker:
     def load_digests(self) -> dict[str, dict[Any, str]]:
         return self.digests
 
-    def record(self, observations: Any, checks: Any, is_complete: bool, /) -> bool:
+    def record(self, observations: Any, checks: Any, is_complete: bool, /) -> None:
         self.digests |= {node.node_id: {entry.key: entry.digest for entry in node.keys} for node in observations}
         self.checks, self.is_complete = checks, is_complete
-        return True
 
 
 def test_override_counts_as_written_only_once_it_is_in_the_file(master: Master) -> None:

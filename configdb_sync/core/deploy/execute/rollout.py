@@ -9,13 +9,14 @@ from typing import Protocol
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, RolloutPlan
-from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
+from configdb_sync.core.deploy.report import RolloutFailedError, RolloutReport, TransactionResult
 from configdb_sync.core.deploy.verify.health import HealthMonitor, HealthWait
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.core.overrides.blocking import BlockedChanges
@@ -134,6 +135,11 @@ class Rollout:
         self.has_started = True
         self.report = replace(self.report, syncs=(*self.report.syncs, report))
         self.listener.on_sync_done(report)
+        if Step.TRACKING in report.internal_errors:
+            # Tracking is not optional for a rollout, which needs it to block and to revert a change.
+            message = describe_failures(report.internal_errors)
+            self.add_errors(RolloutFailedError(message, hint="report this bug, with the traceback above"))
+            return list(node_ids)
         synced_ids = {node.plan.node for node in report.nodes if not node.failures and not node.plan.is_skipped}
         return [node_id for node_id in node_ids if node_id not in synced_ids]
 

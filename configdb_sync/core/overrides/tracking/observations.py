@@ -65,19 +65,22 @@ class NodeObservation(NamedTuple):
 
 
 class KeyTracker(Protocol):
-    """The interface through which a sync reports overridden keys. Its methods never raise ``ConfigDBSyncError``."""
+    """The interface through which a sync reports overridden keys. Its methods may raise ``ConfigDBSyncError``."""
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
 
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
-    ) -> bool:
-        """Store the results for the nodes that a sync has examined, and return whether they were stored.
+    ) -> None:
+        """Store the results for the nodes that a sync has examined.
 
         ``checks`` is keyed by node ID. ``is_complete`` is true if the arguments reflect all of the sync's writes to
         ConfigDB.
         """
+
+    def mark_untracked(self, node_ids: Collection[str], /) -> None:
+        """Record that a sync wrote files on these nodes, but could not track their keys (U44)."""
 
 
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -21,7 +22,7 @@ from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
 from configdb_sync.core.overrides.tracking.pending import list_pending_keys
-from configdb_sync.core.overrides.tracking.states import Deployments, InputDigest, KeyCheck, NodeKeys, TrackedNode
+from configdb_sync.core.overrides.tracking.states import InputDigest, KeyCheck, NodeKeys, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError
@@ -32,16 +33,9 @@ if TYPE_CHECKING:
 _LOG = logging.getLogger(__name__)
 
 
-@contextmanager
-def log_tracking_errors() -> Iterator[None]:
-    """Log any error instead of raising it, because tracking must not fail a sync."""
-    try:
-        yield
-    except ConfigDBSyncError as error:
-        _LOG.warning("cannot track which keys are deployed: %s", error)
-    except Exception as error:
-        # A stage's log is world-readable, and the message of an unexpected error may contain a secret.
-        _LOG.warning("cannot track which keys are deployed: %s", type(error).__name__)
+def log_tracking_errors() -> AbstractContextManager[None]:
+    """Log any error instead of raising it. This is for commands; a sync also stores its failures as a finding."""
+    return OptionalSteps().attempt(Step.TRACKING)
 
 
 class ChangedNode(NamedTuple):
@@ -112,8 +106,6 @@ class ChangeTracker:
 class SyncTracker:
     """Reports the results of one sync to the deployment tracker. Implements ``KeyTracker``.
 
-    Errors are only logged, because the next sync will find the same differences again.
-
     The ``nailgun`` client is used to find out which Fuel deployment can deploy the synced keys. If that query fails,
     only a later deployment can mark them as deployed, not the one that is running. The client should therefore already
     be authenticated and should retry failed requests.
@@ -127,29 +119,27 @@ class SyncTracker:
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the expected digest of each tracked key, by node ID. A sync calls this method first."""
-        nodes: Deployments = {}
-        with log_tracking_errors():
-            if self.stage is Stage.PRE:
-                # If an earlier deployment never reached its last stage, its new nodes may be in use by now.
-                self.tracker.pop_new_nodes()
-            nodes = self.tracker.list_keys()
+        if self.stage is Stage.PRE:
+            # If an earlier deployment never reached its last stage, its new nodes may be in use by now.
+            self.tracker.pop_new_nodes()
+        nodes = self.tracker.list_keys()
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
-    ) -> bool:
+    ) -> None:
         """Store the results of the sync. Nailgun is contacted only if a key has changed, or in the ``pre`` stage."""
-        is_stored = False
-        with log_tracking_errors():
-            self.tracker.record_checks(checks)
-            self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
-            self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
-            if is_complete:
-                CountValidity(self.tracker.store, self.client).advance(self.run_id)
-            else:
-                self.tracker.store.save_validity_marker(None)
-            is_stored = True
-        return is_stored  # noqa: RET504  # The context manager swallows errors.
+        self.tracker.record_checks(checks)
+        self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
+        self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
+        if is_complete:
+            CountValidity(self.tracker.store, self.client).advance(self.run_id)
+        else:
+            self.tracker.store.save_validity_marker(None)
+
+    def mark_untracked(self, node_ids: Collection[str]) -> None:
+        """Record that the sync wrote files on these nodes, but could not track their keys."""
+        self.tracker.mark_untracked(node_ids)
 
     def _record_keys(self, observations: Collection[NodeObservation], seen_ids: Collection[str]) -> None:
         is_first_stage = self.stage is Stage.PRE

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 from typing import Protocol
 
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.rendering import Rendering
@@ -70,11 +71,12 @@ def _compute_states(
     tracker: DeploymentTracker, reader: StateReader
 ) -> tuple[Sequence[KeyState], dict[str, frozenset[InputDigest]]]:
     """Return all states, and the digests for ``equivalent_nodes`` by node ID. Unread nodes have no digests."""
-    tracked = tracker.list_keys()
+    tracked, optional_steps = tracker.list_keys(), OptionalSteps()
     inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
 
     def note_inputs(rendering: Rendering) -> None:
         node_id = rendering.data.node.id
-        inputs[node_id] = digest_inputs(rendering, (entry.key for entry in tracked.get(node_id, ())))
+        with optional_steps.guard(Step.COUNTS):
+            inputs[node_id] = digest_inputs(rendering, (entry.key for entry in tracked.get(node_id, ())))
 
     return reader.list_key_states(on_rendering=note_inputs), inputs

@@ -271,6 +271,11 @@ class DeploymentTracker:
             ),
         )
 
+    def mark_untracked(self, node_ids: Collection[str]) -> None:
+        """Make the state of these nodes' keys unknown until their next sync, and discard the stored counts (U44)."""
+        self.store.save_validity_marker(None)
+        self._update(node_ids, lambda _, keys: tuple(map(transitions.mark_untracked, keys)))
+
     def mark_restored(self) -> None:
         """Mark all tracked nodes as restored from a backup."""
         self.store.save_validity_marker(None)

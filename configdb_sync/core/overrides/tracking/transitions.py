@@ -273,6 +273,14 @@ def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
     return _remember_values_in_use(replace(entry, state=state, since=since, fuel_digest=None), entry)
 
 
+def mark_untracked(entry: KeyDeployment) -> KeyDeployment:
+    """Return ``entry`` after a sync that may have changed the key in the files, but could not record the change.
+
+    The values in use and the service options are kept, because a block or a revert may need them.
+    """
+    return replace(reset_key(entry, entry.since), digest=NOT_WRITTEN, state=DeploymentState.UNKNOWN)
+
+
 def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:
     """Return a node's keys, updated with the Fuel transactions that have run since each key was synced."""
     return _drop_finished_removals(_apply_history_to_key(entry, history) for entry in keys)

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.rendering import Rendering
@@ -80,27 +81,48 @@ def add_change(
     if not (uploads_values or updates_overrides or decision.file_action is not FileAction.NONE):
         node.plan.unchanged_sources.append(data_source)
         return
-    change = _build_document_change(node.remote, decision, get_masker(), node.context.diff_memo)
-    if rendering is not None:
-        file_changes = add_provenance(change.file_changes, data_source, rendering)
-        change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)
+    change = _build_document_change(node.remote, decision, updates_overrides=updates_overrides)
+    with node.optional_steps.guard(Step.REPORT):
+        change = _add_changed_keys(change, node.remote, decision, get_masker(), node.context.diff_memo)
+        if rendering is not None:
+            change = replace(change, file_changes=add_provenance(change.file_changes, data_source, rendering))
     check_safety(node, decision, change)
     node.plan.changes.append(change)
 
 
-def _build_document_change(remote: RemoteNode, decision: Decision, masker: Masker, memo: DiffMemo) -> DocumentChange:
-    """Return the planned change to a document: the keys that differ in ConfigDB and in the file, and the digests."""
+def _build_document_change(remote: RemoteNode, decision: Decision, *, updates_overrides: bool) -> DocumentChange:
+    """Return the planned change to a document, without the lists of changed keys."""
+    source = decision.source
+    digests = Digests(
+        file=source.file_digest,
+        stored=remote.get_values_digest(source.data_source),
+        effective_before=remote.get_effective_digest(source.data_source),
+        values=decision.node_values.digest,
+        target=decision.effective_digest,
+    )
+    return DocumentChange(
+        data_source=source.data_source,
+        path=source.path,
+        is_first_upload=digests.stored == EMPTY_DIGEST and digests.values != EMPTY_DIGEST,
+        value_changes=(),
+        file_action=decision.file_action,
+        file_changes=(),
+        digests=digests,
+        updates_overrides=updates_overrides,
+    )
+
+
+def _add_changed_keys(
+    change: DocumentChange, remote: RemoteNode, decision: Decision, masker: Masker, memo: DiffMemo
+) -> DocumentChange:
+    """Return ``change`` with the keys that differ in ConfigDB and in the file, for reports and findings."""
     source, node_values = decision.source, decision.node_values
-    data_source = source.data_source
     value_changes: tuple[LeafChange, ...] = ()
     file_changes: tuple[LeafChange, ...] = ()
-    stored_digest = remote.get_values_digest(data_source)
-    uploads_values = stored_digest != node_values.digest
-    is_first_upload = uploads_values and stored_digest == EMPTY_DIGEST
-    if is_first_upload:
+    if change.is_first_upload:
         value_changes = diff_new_document(node_values.values, masker)
-    elif uploads_values:
-        value_changes = diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
+    elif change.uploads_values:
+        value_changes = diff_documents(remote.get_values(source.data_source), node_values.values, masker, memo)
     if decision.file_action is not FileAction.NONE:
         file_changes = diff_documents(source.file_values, decision.target, masker, memo)
     node_changes = value_changes if node_values.is_changed_on_node else ()
@@ -109,19 +131,4 @@ def _build_document_change(remote: RemoteNode, decision: Decision, masker: Maske
         written = replace_leaves({}, {leaf.path: leaf.written_values[-1]}, {})
         edited = replace_leaves({}, {leaf.path: leaf.file_value}, {})
         node_changes += diff_documents(written, edited, masker)
-    return DocumentChange(
-        data_source=data_source,
-        path=source.path,
-        is_first_upload=is_first_upload,
-        value_changes=value_changes,
-        file_action=decision.file_action,
-        file_changes=file_changes,
-        node_changes=node_changes,
-        digests=Digests(
-            file=source.file_digest,
-            stored=stored_digest,
-            effective_before=remote.get_effective_digest(data_source),
-            values=node_values.digest,
-            target=decision.effective_digest,
-        ),
-    )
+    return replace(change, value_changes=value_changes, file_changes=file_changes, node_changes=node_changes)

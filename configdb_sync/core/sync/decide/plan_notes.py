@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
@@ -30,10 +31,11 @@ _MAX_KEYS_LENGTH = 200
 def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Callable[[], Masker]) -> None:
     """Update the node's plan with a document's notes, warnings and any problems for the operator to resolve."""
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
-    _report_node_changes(plan, node_values, get_masker)
-    plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
-    if broken_file := node.broken_files.get(source.path):
-        plan.notes += _describe_rebuilt_file(decision, broken_file, get_masker())
+    with node.optional_steps.guard(Step.WARNINGS):
+        _report_node_changes(plan, node_values, get_masker)
+        plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
+        if broken_file := node.broken_files.get(source.path):
+            plan.notes += _describe_rebuilt_file(decision, broken_file, get_masker())
     if decision.undecided_leaves:
         masker = get_masker()
         keys = [masker.mask_path(path) for path in decision.undecided_leaves]

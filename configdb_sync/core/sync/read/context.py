@@ -8,6 +8,7 @@ from typing import Protocol
 
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.optional_steps import OptionalSteps
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -45,6 +46,7 @@ class RunInputs:
         node_list: Nailgun's node list, or None if Nailgun is not configured.
         load_nailgun_data: Returns the data that Nailgun would deploy to a node. The result is empty if Nailgun is not
             configured, and None if the request fails.
+        optional_steps: Guards the work that Puppet does not depend on (U44).
     """
 
     client: ConfigDBClient
@@ -53,6 +55,7 @@ class RunInputs:
     options: RunOptions
     node_list: NailgunNodeList | None = None
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+    optional_steps: OptionalSteps = field(default_factory=lambda: OptionalSteps(is_strict=True))
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.optional_steps import OptionalSteps
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import NodeMap, map_data_sources_to_files
@@ -96,6 +97,11 @@ class OpenNode:
     def options(self) -> RunOptions:
         """The options of the run."""
         return self.context.run.options
+
+    @property
+    def optional_steps(self) -> OptionalSteps:
+        """The guard for the work that Puppet does not depend on."""
+        return self.context.run.optional_steps
 
     @property
     def supports_writes(self) -> bool:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
@@ -103,6 +104,8 @@ class Report(NoTruthValue):
             may have been removed.
         deployment: The deployment state of the overridden keys. Set after a ``post`` stage, and after a manual sync
             that changed overridden keys (U34).
+        internal_errors: The unexpected exceptions in optional steps, such as tracking, by step. They affect neither the
+            files nor the exit code (U44).
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"
@@ -121,6 +124,7 @@ class Report(NoTruthValue):
     default_source: str | None = None
     deployment: DeploymentSummary | None = None
     removed_ids: frozenset[str] = frozenset()
+    internal_errors: Mapping[Step, str] = field(default_factory=dict)
 
     @property
     def changed_keys(self) -> set[tuple[str, KeyPath]]:

@@ -15,6 +15,7 @@ from functools import partial
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps, is_json_equal
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -174,16 +175,19 @@ class _NodeApplier:
             return
         before = self.work.files
         after = before | {name: self.work.decisions[name].target for name in self.written_sources}
-        observation = self._observe_node(rendering, before, after)
         synced_digests = digest_files(rendering, after, self.work.unread_sources)
-        stored = rendering.assume_stored(replace(rendering.data.ledger, synced=synced_digests))
-        self.pending_keys = list_pending_keys(stored)
-        inputs = digest_inputs(stored, (entry.key for entry in observation.keys))
-        self.observation = observation if self.work.unread_sources else observation._replace(inputs=inputs)
         try:
             self._update_ledger(partial(replace, synced=synced_digests))
         except ConfigDBSyncError as error:
             self._fail_documents(error, [])
+        with self.node.optional_steps.guard(Step.TRACKING):
+            self.observation = self._observe_node(rendering, before, after)
+        with self.node.optional_steps.guard(Step.COUNTS):
+            stored = rendering.assume_stored(replace(rendering.data.ledger, synced=synced_digests))
+            self.pending_keys = list_pending_keys(stored)
+            if self.observation is not None and not self.work.unread_sources:
+                inputs = digest_inputs(stored, (entry.key for entry in self.observation.keys))
+                self.observation = self.observation._replace(inputs=inputs)
 
     def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
         """Describe the overridden keys in the node's files, so that their deployment state can be tracked."""
@@ -350,12 +354,15 @@ class _NodeApplier:
 
     def build_report(self) -> NodeReport:
         """Return the node's report."""
+        fingerprint = None
+        with self.node.optional_steps.guard(Step.FINGERPRINTS):
+            fingerprint = self._build_fingerprint()
         return NodeReport(
             plan=self.work.plan,
             uploaded_sources=tuple(self.uploaded_sources),
             written_sources=tuple(self.written_sources),
             problems=(*self.work.plan.problems, *self.problems),
-            fingerprint=self._build_fingerprint(),
+            fingerprint=fingerprint,
             transferred_bytes=self.transferred_bytes,
             observation=self.observation,
             pending_keys=self.pending_keys,
