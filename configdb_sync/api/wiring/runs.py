@@ -29,13 +29,14 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
 from configdb_sync.core.sync.locked_run import RunSession
 from configdb_sync.core.sync.options import Accept, ChangeHandling, RunOptions
+from configdb_sync.core.sync.read.deployment_history import DeploymentHistory
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
 from configdb_sync.core.sync.run import Run
 from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.infrastructure.store.runs import RunInfo
+from configdb_sync.infrastructure.store.runs import RunInfo, RunStore
 from configdb_sync.operations.findings.lifecycle import record_internal_errors, record_sync
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.tenants.task import TaskOwners
@@ -141,6 +142,13 @@ def open_run(
             node_list=node_source.node_list,
             source=node_source.source,
             load_nailgun_data=node_source.load_nailgun_data,
+            deployments=DeploymentHistory(
+                options.environment,
+                RunStore(database, session.clock),
+                session.clock,
+                node_source.nailgun,
+                [] if node_source.node_list is None else list(node_source.node_list.by_id),
+            ),
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
             tracker=SyncTracker(
                 DeploymentTracker(database, options.environment),

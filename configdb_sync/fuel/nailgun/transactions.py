@@ -131,12 +131,15 @@ class TaskRun:
         status: ``pending``, ``running``, ``ready``, ``error`` or ``skipped``. After a failure, the tasks that were not
             reached stay ``pending``.
         summary: The Puppet report, if it was requested and the node sent it. Always None in Fuel 9.0.
+        started_at, ended_at: The Unix times at which Nailgun learned of the task's start and end, or None.
     """
 
     node: str
     task: str
     status: str
     summary: TaskSummary | None = None
+    started_at: float | None = field(default=None, compare=False)
+    ended_at: float | None = field(default=None, compare=False)
 
 
 def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Transaction | None:
@@ -207,6 +210,8 @@ class _RunBody(msgspec.Struct):
     node_id: str | None
     status: Name
     summary: Json = None
+    time_start: datetime | None = None
+    time_end: datetime | None = None
 
     def __post_init__(self) -> None:
         check_printable(task_name=self.task_name, status=self.status)
@@ -285,6 +290,8 @@ def parse_task_runs(body: Json) -> tuple[TaskRun, ...]:
             task=row.task_name,
             status=row.status,
             summary=_parse_summary(row.summary),
+            started_at=_convert_time(row.time_start),
+            ended_at=_convert_time(row.time_end),
         )
         for row in convert_body(body, list[_RunBody], "the deployment history")
         if row.node_id is not None and (row.node_id == MASTER_UID or UID_PATTERN.fullmatch(row.node_id))

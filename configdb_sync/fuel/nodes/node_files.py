@@ -65,7 +65,8 @@ class NodeFile:
     """A file's content, and the attributes that a write must preserve.
 
     ``target`` is the absolute path on the node after resolving symlinks, such as ``/etc/fuel/cluster/16/astute.yaml``
-    for ``astute.yaml``. ``sha256`` is the hex digest of ``content``.
+    for ``astute.yaml``. ``sha256`` is the hex digest of ``content``. ``modified_at`` is a Unix time from the node's
+    clock, or None if it is unknown.
     """
 
     path: str
@@ -75,6 +76,7 @@ class NodeFile:
     mode: int
     owner: int
     group: int
+    modified_at: float | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -224,7 +226,16 @@ def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileErr
 def build_node_file(path: str, target: str, content: bytes, file_stat: os.stat_result) -> NodeFile:
     """Build a ``NodeFile`` from a file's content and ``stat`` result."""
     sha256 = hashlib.sha256(content).hexdigest()
-    return NodeFile(path, target, content, sha256, stat.S_IMODE(file_stat.st_mode), file_stat.st_uid, file_stat.st_gid)
+    return NodeFile(
+        path,
+        target,
+        content,
+        sha256,
+        stat.S_IMODE(file_stat.st_mode),
+        file_stat.st_uid,
+        file_stat.st_gid,
+        file_stat.st_mtime,
+    )
 
 
 ERRNO_HINTS = {

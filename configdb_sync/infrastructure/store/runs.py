@@ -134,19 +134,8 @@ class RunJournal:
 
         After an interrupted sync, the next sync therefore starts with the nodes that were not reached.
         """
-        run_info = self._run_info
-        query = (
-            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
-            .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
-            .where(
-                RUNS.c.environment == run_info.environment,
-                RUNS.c.source == run_info.source,
-                RUN_NODES.c.outcome == DONE,
-            )
-            .group_by(RUN_NODES.c.node)
-        )
-        rows = self._database.read(lambda connection: connection.execute(query).all())
-        last_run_numbers: dict[str, int] = {row.node: row.number for row in rows}
+        runs = RunStore(self._database, self._clock)
+        last_run_numbers = runs.get_last_sync_numbers(self._run_info.environment, self._run_info.source)
         return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
     def record_selection(self, node_ids: Collection[str]) -> None:
@@ -428,6 +417,18 @@ class RunStore:
             .group_by(RUN_NODES.c.node)
         )
         return {row.node: datetime.fromtimestamp(row.started, UTC) for row in self._fetch_rows(query)}
+
+    def get_last_sync_numbers(
+        self, environment_id: int, source: str, outcomes: Collection[str] = (DONE,)
+    ) -> dict[str, int]:
+        """Return the number of each node's last run from a source location that had one of the ``outcomes``."""
+        query = (
+            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
+            .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
+            .where(RUNS.c.environment == environment_id, RUNS.c.source == source, RUN_NODES.c.outcome.in_(outcomes))
+            .group_by(RUN_NODES.c.node)
+        )
+        return {row.node: row.number for row in self._fetch_rows(query)}
 
     def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""

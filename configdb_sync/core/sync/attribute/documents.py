@@ -25,7 +25,7 @@ from configdb_sync.core.sync.attribute.lost_records import (
     has_lost_base_values,
     remove_unrecorded_overrides,
 )
-from configdb_sync.core.sync.attribute.manual_edits import handle_node_changes, is_globals_due
+from configdb_sync.core.sync.attribute.manual_edits import handle_node_changes, is_globals_due, is_written_by_deployment
 from configdb_sync.core.sync.attribute.origin import Evidence
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept, RunOptions
@@ -135,7 +135,19 @@ def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str
     evidence = replace(
         source.evidence, is_rewritten=source.is_rewritten, added_keys=source.marker.added, is_regenerated=is_regenerated
     )
-    return replace(source, evidence=evidence)
+    source = replace(source, evidence=evidence)
+    return replace(source, is_changed_by_task=True) if _is_changed_by_task(node, source) else source
+
+
+def _is_changed_by_task(node: OpenNode, source: SourceDocument) -> bool:
+    """Look up a changed file in the deployment history, unless the running stage already explains the change."""
+    deployments = node.context.run.deployments
+    if deployments is None or not node.supports_writes or source.path in node.broken_files:
+        return False
+    is_unchanged = source.matches_record or (source.file is None and source.record is None)
+    if is_unchanged or source.is_new_node or is_written_by_deployment(source, node.options.stage):
+        return False
+    return deployments.has_written(node.id, source.data_source, source.file, is_rewritten=source.is_rewritten)
 
 
 def derive_file_values(

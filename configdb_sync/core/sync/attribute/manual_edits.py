@@ -5,7 +5,8 @@ same for all other keys, based on when the change is detected.
 
 Fuel writes files during a deployment, and the deployment runs a sync at three *stages*. If a stage finds a file
 rewritten at the point where Fuel normally writes it, the change is attributed to Fuel (see
-``is_written_by_deployment``). Any other change is treated as a manual *edit*.
+``is_written_by_deployment``). The same applies if the deployment history shows that a task changed the file, for
+example in a deployment that ended before its next stage. Any other change is treated as a manual *edit*.
 
 Both kinds of change are uploaded by default. An edit is also reported, and the previous values are saved in the sync
 record so that ``node restore`` can restore them.
@@ -302,7 +303,12 @@ def _discard_edits_of_equal_overrides(
 
 
 def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
-    """Return whether a file was written by the running Fuel deployment, rather than edited manually.
+    """Return whether a file was written by a Fuel deployment, rather than edited manually."""
+    return source.is_changed_by_task or _is_expected_by_stage(source, stage)
+
+
+def _is_expected_by_stage(source: SourceDocument, stage: Stage | None) -> bool:
+    """Return whether the running stage alone explains a change to a file.
 
     Normally, the result is true if all of the following hold:
 

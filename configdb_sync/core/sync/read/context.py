@@ -18,6 +18,7 @@ from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.deployment_history import DeploymentHistory
 from configdb_sync.fuel.nailgun.node_list import NailgunNodeList
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
@@ -46,6 +47,7 @@ class RunInputs:
         node_list: Nailgun's node list, or None if Nailgun is not configured.
         load_nailgun_data: Returns the data that Nailgun would deploy to a node. The result is empty if Nailgun is not
             configured, and None if the request fails.
+        deployments: Shows which files Fuel's tasks have written. If it is None, only a stage can recognize these files.
         optional_steps: Guards the work that Puppet does not depend on (U44).
     """
 
@@ -55,6 +57,7 @@ class RunInputs:
     options: RunOptions
     node_list: NailgunNodeList | None = None
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+    deployments: DeploymentHistory | None = None
     optional_steps: OptionalSteps = field(default_factory=lambda: OptionalSteps(is_strict=True))
 
 

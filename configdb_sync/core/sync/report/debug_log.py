@@ -82,6 +82,8 @@ def _describe_author(node_values: NodeValues, remote: RemoteNode, options: RunOp
         author = "its override marker lists overrides that are missing from the sync records"
     elif source.is_new_node:
         author = "its values are attributed to Fuel, because this is the node's first sync"
+    elif source.is_changed_by_task:
+        author = "its values are attributed to Fuel, because the file changed during a deployment"
     elif is_written_by_deployment(source, options.stage):
         author = "its values are attributed to Fuel, because an earlier deployment step writes this file"
     elif options.node_changes is ChangeHandling.UNDO:

@@ -177,6 +177,14 @@ class FileState:
     stamp: bytes
 
     @property
+    def modified_at(self) -> float | None:
+        """The modification time in seconds since the epoch, or None if the node did not print a number."""
+        try:
+            return float(self.stamp.partition(b" ")[0])
+        except ValueError:
+            return None
+
+    @property
     def inode(self) -> bytes:
         """The device and inode numbers, which identify the file regardless of its path."""
         _mtime, _, device_and_inode = self.stamp.partition(b" ")
