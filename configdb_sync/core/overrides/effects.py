@@ -59,7 +59,7 @@ def compute_state(
         state = replace(state, equals_fuel=True)
     if isinstance(override, Rule) and find_hidden_list_sources(rendering, override):
         state = replace(state, hides_list_change=True)
-    gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
+    gaps = rendering.data.find_competing_gaps(rendering.effective, override.key, override.target)
     return replace(state, may_be_shadowed=True) if gaps else state
 
 

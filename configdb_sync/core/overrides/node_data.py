@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple, TypeAlias
 
-from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -185,6 +185,17 @@ class NodeData:
         depths = (index for index, source in enumerate(self.hierarchy) if key in effective.get(source, {}))
         search_depths = {key: next(depths, len(self.hierarchy))}
         return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]
+
+    def find_competing_gaps(self, effective: Documents, key: KeyPath, value: JsonOrAbsent) -> list[HierarchyGap]:
+        """Return the unread parts of the hierarchy that might keep a lookup from returning an override's value.
+
+        A file with a lower priority cannot hide a scalar. However, a merging lookup adds that file's items to a list or
+        mapping, and finds a key that the override removes.
+        """
+        gaps = self.find_unread_gaps(effective, key[0])
+        if value is ABSENT or isinstance(value, dict | list):
+            gaps += [gap for gap in self.find_unread_gaps({}, key[0]) if gap.keys and gap not in gaps]
+        return gaps
 
     def compute_effective(self, rendered: Documents) -> Documents:
         """Return the effective data that ConfigDB gives with these rendered blocks. Empty data sources are omitted."""

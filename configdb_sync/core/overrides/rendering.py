@@ -409,9 +409,12 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
         return [rule.data_source]
     sources_with_key = [source for source, block in blocks.items() if get_block_value(block, rule.key) is not ABSENT]
     first_matches = _find_first_matches(data, blocks, rule.key) + _find_sources_for_globals(data, blocks, rule.key)
-    if not first_matches:
-        # No lookup finds the top-level key yet, so any data source in the hierarchy will do.
-        first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
+    # If only the files of certain classes or modules have the top-level key, the other callers need the value too. A
+    # nested key is the exception, because these callers would get an incomplete mapping instead of their default.
+    is_missing_for_some = len(rule.key) == 1 and not any(source in data.hierarchy for source in first_matches)
+    if not first_matches or is_missing_for_some:
+        # An ordinary lookup does not find the top-level key yet, so any data source in the hierarchy will do.
+        first_matches += [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
     return list(dict.fromkeys([*sources_with_key, *first_matches]))
 
 

@@ -185,7 +185,7 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
     """
     for override in overrides:
         key = override.key
-        gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
+        gaps = rendering.data.find_competing_gaps(rendering.effective, key, override.target)
         if gaps and compute_state(rendering, override).has_effect:
             message = f"the override of {format_key(key)} may be shadowed: {gaps[0].description}"
             yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
