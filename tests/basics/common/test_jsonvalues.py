@@ -20,6 +20,7 @@ from configdb_sync.basics.common.jsonvalues import (
     iter_members,
     loads,
 )
+from configdb_sync.core.overrides.ledger import compute_digest
 from tests.basics.common.json_samples import VALUES, try_loads
 
 
@@ -114,3 +115,11 @@ def test_types_are_compared_next_to_a_shared_container(other: Any, is_equal: boo
     shared = {"nodes": [1]}
     assert is_json_equal({"a": shared, "b": {"c": 1}}, {"b": {"c": other}, "a": shared}) is is_equal
     assert is_json_equal([shared, 1], [shared, other]) is is_equal
+
+
+def test_mypy_rejects_a_set() -> None:
+    """U44: if mypy accepted the set, it would report the comments below as unused."""
+    with pytest.raises(TypeError):
+        hash_value([frozenset()])  # type: ignore[list-item]
+    with pytest.raises(TypeError):
+        compute_digest([frozenset()])  # type: ignore[list-item]

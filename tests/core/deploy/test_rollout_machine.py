@@ -33,6 +33,7 @@ from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, TASKS, format_option_key, open_fuel_cloud
 from tests.support.command_line import CommandLine
 from tests.support.state_machines import run_slow_machine
+from tests.support.uneven_clouds import add_unrelated_files
 
 pytestmark = pytest.mark.slow
 
@@ -118,6 +119,9 @@ class RolloutMachine(RuleBasedStateMachine):
             self.fuel.add_task(task, ("primary-controller", "controller", "compute"), TASKS[task][1], "")
             for node_id in "12":
                 self.fuel.run_task(task, node_id)
+        for number in range(1, len(roles) + 1):
+            add_unrelated_files(self.fuel.cloud.root, number)
+        self.fuel.cloud.sync()
         for number in range(1, MAX_NODES + 1):
             self.fuel.get_node(number).bad_values = {BAD: NOVA}
         self.fuel_values = {key: self.look_up(key, 1) for key in TITLES}

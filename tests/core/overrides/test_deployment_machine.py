@@ -48,6 +48,7 @@ from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine, Result
 from tests.support.overview import assert_overview_is_sum_of_nodes
 from tests.support.state_machines import run_slow_machine
+from tests.support.uneven_clouds import add_unrelated_files
 
 pytestmark = pytest.mark.slow
 
@@ -86,6 +87,8 @@ class DeploymentMachine(RuleBasedStateMachine):
         cloud = Cloud(directory / "nodes", CommandLine(directory / "state"), dict(DEFAULT_SETTINGS))
         self.cloud = self.resources.enter_context(closing(cloud))
         self.fuel = self.resources.enter_context(open_fuel(cloud, "controller", "compute"))
+        for node_id in self.fuel.node_ids:
+            add_unrelated_files(cloud.root, node_id)
         self.overrides: dict[str, Any] = {}
         self.passwords = (f"Secret-{number}-" for number in count())
         self.fuel_passwords = [FIRST_PASSWORD]

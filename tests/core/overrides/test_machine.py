@@ -45,6 +45,7 @@ from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import create_nailgun, serve_with_login
 from tests.support.state_machines import run_slow_machine
+from tests.support.uneven_clouds import add_unrelated_files
 
 pytestmark = pytest.mark.slow
 
@@ -474,6 +475,7 @@ class OverridesMachine(RuleBasedStateMachine):
     def create_node(self, role: str) -> int:
         node_id = next(self.node_ids)
         self.cloud.add_node(node_id, role, **self.generate_values())
+        add_unrelated_files(self.cloud.root, node_id)
         self.model.fuel[node_id] = {"astute": self.cloud.read(node_id)}
         return node_id
 

@@ -45,6 +45,7 @@ from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.core.sync.helpers import delete_local_records
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
+from tests.support.uneven_clouds import add_unrelated_files
 
 ENV, OTHER_ENV = 5, 6
 SOURCES = ("globals", "override/common")
@@ -135,6 +136,7 @@ class SyncMachine(RuleBasedStateMachine):
         base_file = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
         base_file.parent.mkdir(parents=True)
         self.write_base_file(node)
+        add_unrelated_files(self.nodes_dir, int(node))
         self.write_node_file(node, "globals", ["flat", "block"])
         self.node_texts[node, "override/common"] = NodeText(None)
 
