@@ -1,8 +1,9 @@
 """Serialize values as YAML that every version of Psych, Ruby's YAML library, reads back unchanged.
 
-Strings are always double-quoted on one line, and other scalars are unquoted. Tests against Ruby show that no other
+By default, strings are double-quoted on one line, and other scalars are unquoted. Tests against Ruby show that no other
 style preserves every type and string (YAML-03, YAML-04, YAML-12). Unprintable characters are escaped, because a raw
-U+2028 or U+0085 would be folded into a space.
+U+2028 or U+0085 would be folded into a space. A caller can ask for another style, which is used only for the strings
+that are safe in that style (U45).
 """
 
 from __future__ import annotations
@@ -19,6 +20,16 @@ from configdb_sync.basics.hiera.scalars import RubyScalar, ScalarError, check_in
 
 _PLAIN_KEY = re.compile(r"_*[A-Za-z][A-Za-z0-9_./-]*")  # Ruby 1.9 reads a plain _1 as an integer.
 _PLAIN_SYMBOL = re.compile(r":[A-Za-z_][A-Za-z0-9_]*[?!]?")
+# Versions of Psych and PyYAML disagree about numbers and times, so a plain string must not even resemble one.
+_PLAIN_STRING_START = re.compile(
+    r"""
+    _*[A-Za-z/]
+    | [0-9]+\.[0-9]+\.[0-9]  # an IP address or a version
+    | (?!0[BDOXbdox]|.*:)[0-9][0-9Ee.-]*[A-DF-Za-df-z]  # a size, a UUID or a password
+    """,
+    re.VERBOSE,
+)
+_PLAIN_STRING_END = re.compile(r": | #|[: ]$")
 _SPECIAL_CHARACTER = re.compile(r"[^ !#-\[\]-~]")
 _MAX_SIMPLE_KEY_LENGTH = 900  # libyaml looks for the colon within 1024 characters.
 _ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t", "\r": "\\r"}
@@ -42,6 +53,48 @@ class YamlStyle:
 def dump_block(key: str | RubyScalar, value: Value, style: YamlStyle, column: int = 0) -> str:
     """Return the YAML lines of a key and its value, indented to ``column``, without the final newline."""
     return style.newline.join(" " * column + line for line in _iter_key_value_lines(key, value, style))
+
+
+def dump_nested(value: Value, style: YamlStyle, column: int) -> str:
+    """Return the lines of a non-empty mapping or list whose key is at ``column``, without the final newline."""
+    _, _, lines = dump_block("key", value, style, column).partition(style.newline)
+    return lines
+
+
+def dump_item(value: Value, style: YamlStyle, column: int, quote: str = '"') -> str:
+    """Return the lines of a list item whose dash is at ``column``. See ``dump_leaf`` for ``quote``."""
+    lines = [f"- {dump_leaf(value, quote)}"] if isinstance(value, str) else _iter_list_lines([value], style)
+    return style.newline.join(" " * column + line for line in lines)
+
+
+def dump_leaf(value: Value, quote: str = '"') -> str:
+    """Return the YAML text of a scalar or an empty collection.
+
+    ``quote`` is the preferred quote character for a string, or "" for none. Double quotes are the fallback:
+
+    >>> print(dump_leaf("ovs", ""), dump_leaf("1.2", ""), dump_leaf("1.2", "'"))
+    ovs "1.2" '1.2'
+    """
+    if isinstance(value, dict):
+        return "{}"
+    if isinstance(value, list):
+        return "[]"
+    if quote == "'" and isinstance(value, str) and value.isprintable():
+        return "'" + value.replace("'", "''") + "'"
+    if not quote and isinstance(value, str) and _is_safe_without_quotes(value):
+        return value
+    return dump_scalar(value)
+
+
+def dump_literal(value: Value, column: int) -> list[str] | None:
+    """Return the header (``|``) and the lines of a literal block scalar, or None if ``value`` needs another style."""
+    if not isinstance(value, str):
+        return None
+    content = value.removesuffix("\n")
+    # With whitespace at either end, the value would depend on the lines around the scalar.
+    if not content or content != content.strip() or not content.replace("\n", "").isprintable():
+        return None
+    return ["|-" if content == value else "|", *(line and " " * column + line for line in content.split("\n"))]
 
 
 def check_serializable(value: Json) -> None:
@@ -79,7 +132,7 @@ def _iter_key_value_lines(key: str | RubyScalar, value: Value, style: YamlStyle)
         for line in _iter_list_lines(value, style):
             yield " " * style.dash_offset + line
     else:
-        yield f"{key_text}: {_dump_leaf(value)}"
+        yield f"{key_text}: {dump_leaf(value)}"
 
 
 def _iter_list_lines(items: list[Value], style: YamlStyle) -> Iterator[str]:
@@ -97,16 +150,13 @@ def _iter_item_lines(item: Value, style: YamlStyle) -> Iterator[str]:
     elif isinstance(item, list) and item:
         yield from _iter_list_lines(item, style)
     else:
-        yield _dump_leaf(item)
+        yield dump_leaf(item)
 
 
-def _dump_leaf(value: Value) -> str:
-    """Return the YAML text of a scalar or an empty collection."""
-    if isinstance(value, dict):
-        return "{}"
-    if isinstance(value, list):
-        return "[]"
-    return dump_scalar(value)
+def _is_safe_without_quotes(text: str) -> bool:
+    if not text.isprintable() or not _PLAIN_STRING_START.match(text) or _PLAIN_STRING_END.search(text):
+        return False
+    return resolve(text) == text
 
 
 def _dump_key(key: str | RubyScalar) -> str:

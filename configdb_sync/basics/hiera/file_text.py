@@ -1,12 +1,12 @@
 """Split a file's text by top-level key, so that single keys can be replaced and restored byte for byte.
 
-The key boundaries, indentation and anchors are determined from the text positions that libyaml reports.
+The key boundaries and the indentation are determined from the text positions that libyaml reports.
 """
 
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from yaml.error import YAMLError
@@ -38,13 +38,11 @@ class KeyText:
         key: The key as it appears in JSON, or None for a merge key.
         text: The text from the start of the key's line to the end of the value's last line, without the final newline.
         gap: The text between this section and the next key, starting with the newline.
-        dependencies: The indexes of the sections that define anchors used in this section.
     """
 
     key: str | None
     text: str
     gap: str
-    dependencies: frozenset[int] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +72,10 @@ class FileText:
         A key that is repeated in the file has several sections. Ruby uses the value from the last section.
         """
         return [index for index, section in enumerate(self.sections) if section.key == key]
+
+    def get_texts_by_key(self) -> dict[str, str]:
+        """Return the text of each key's last section. Merge keys are omitted."""
+        return {section.key: section.text for section in self.sections if section.key is not None}
 
     def replace_sections(self, texts_by_index: dict[int, str]) -> FileText:
         """Return a copy with the texts of some sections replaced, by index."""
@@ -150,7 +152,7 @@ class FileTextParser:
         for split_text in ways_to_split:
             try:
                 return self._parse_chunks(head, split_text)
-            except (YAMLError, ScalarError, _UnsupportedLayoutError):
+            except (YAMLError, ScalarError, UnsupportedLayoutError):
                 continue
         return None
 
@@ -159,7 +161,6 @@ class FileTextParser:
         head += chunks[0]
         tail = ""
         sections: list[KeyText] = []
-        indexes_by_anchor: dict[str, int] = {}
         key_column = indent = dash_offset = None
         for chunk in chunks[1:]:
             layout = self._scan_chunk_cached(chunk)
@@ -168,7 +169,7 @@ class FileTextParser:
             is_misaligned = key_column is not None and layout.key_column != key_column
             has_stray_head = bool(sections and layout.head)
             if follows_document_end or is_misaligned or has_stray_head:
-                raise _UnsupportedLayoutError
+                raise UnsupportedLayoutError
             key_column = layout.key_column
 
             # New text uses the first indentation style found in the file. Note that 0 is a valid dash offset.
@@ -178,10 +179,7 @@ class FileTextParser:
 
             head += layout.head
             tail = layout.tail
-            for span, section in layout.sections:
-                dependencies = [indexes_by_anchor[name] for name in span.external_anchors if name in indexes_by_anchor]
-                indexes_by_anchor.update(dict.fromkeys(span.anchors, len(sections)))
-                sections.append(replace(section, dependencies=frozenset(dependencies)) if dependencies else section)
+            sections += layout.sections
         newline = "\r\n" if any("\r" in chunk for chunk in chunks) else "\n"
         return FileText(head, tuple(sections), tail, key_column or 0, YamlStyle(indent or 2, dash_offset or 0, newline))
 
@@ -193,31 +191,28 @@ class FileTextParser:
         return layout
 
 
-class _UnsupportedLayoutError(Exception):
-    """A top-level key does not have lines of its own, so the file cannot be edited key by key."""
+class UnsupportedLayoutError(Exception):
+    """A key or list item does not have lines of its own, so it cannot be edited separately."""
 
 
 @dataclass(slots=True)
 class _KeySpan:
-    """The offsets of one key in a chunk, with the earlier anchors that it uses and the anchors that it defines."""
+    """The offsets of one key in a chunk."""
 
     key: str | None
     start: int
     end: int
-    external_anchors: set[str] = field(default_factory=set)
-    anchors: set[str] = field(default_factory=set)
 
 
 @dataclass(frozen=True, slots=True)
 class _ChunkLayout:
     """A chunk's text, split as in ``FileText``, and its indentation.
 
-    An indentation field is None if it cannot be determined from the chunk. The sections' ``dependencies`` are still
-    empty, because they refer to other chunks.
+    An indentation field is None if it cannot be determined from the chunk.
     """
 
     head: str
-    sections: list[tuple[_KeySpan, KeyText]]
+    sections: list[KeyText]
     tail: str
     key_column: int | None
     indent: int | None
@@ -231,28 +226,30 @@ class _OpenCollection(NamedTuple):
     key_column: int | None
 
 
-def _find_span_end(text: str, span: _KeySpan, next_start: int) -> int:
+def find_last_line_end(text: str, start: int, value_end: int, next_start: int) -> int:
     """Return the offset of the end of a key's last line, after any comment and before the newline.
 
     Blank lines at the end of a block scalar go to the following gap, even if they are part of the value. The end of a
     key must not depend on the text around it, or its saved original text would no longer match.
+
+    Raises ``UnsupportedLayoutError`` if other content follows on that line, or if the line ends after ``next_start``.
     """
-    end = span.end
-    if end > span.start and text[end - 1] == "\n":
+    end = value_end
+    if end > start and text[end - 1] == "\n":
         # The end mark of a block scalar is after its final newline.
         end -= 2 if text.endswith("\r\n", 0, end) else 1
     else:
         rest_of_line = _REST_OF_LINE.match(text, end)
         if rest_of_line is None:
-            raise _UnsupportedLayoutError
+            raise UnsupportedLayoutError
         end = rest_of_line.end() - (1 if text.endswith("\r", 0, rest_of_line.end()) else 0)
     if text[end - 1] in _BLANK:
-        content_end = span.start + len(text[span.start : end].rstrip(_BLANK))
+        content_end = start + len(text[start:end].rstrip(_BLANK))
         line_end = text.find("\n", content_end, end)
         if line_end >= 0:
             end = line_end - (1 if text[content_end:line_end].endswith("\r") else 0)
-    if not span.start < end <= next_start or (end < next_start and text[end] not in "\r\n"):
-        raise _UnsupportedLayoutError
+    if not start < end <= next_start or (end < next_start and text[end] not in "\r\n"):
+        raise UnsupportedLayoutError
     return end
 
 
@@ -277,8 +274,8 @@ class _ChunkScanner:
         offsets = [*(span.start for span in self.spans), self.document_end_offset]
         sections = []
         for span, next_start in zip(self.spans, offsets[1:], strict=True):
-            end = _find_span_end(self.text, span, next_start)
-            sections.append((span, KeyText(span.key, self.text[span.start : end], self.text[end:next_start])))
+            end = find_last_line_end(self.text, span.start, span.end, next_start)
+            sections.append(KeyText(span.key, self.text[span.start : end], self.text[end:next_start]))
         head, tail = self.text[: offsets[0]], self.text[self.document_end_offset :]
         return _ChunkLayout(head, sections, tail, self.key_column, self.indent, self.dash_offset)
 
@@ -286,11 +283,11 @@ class _ChunkScanner:
         """Update the key spans, the open collections and the document's end offset for one parser event."""
         event_type = type(event)
         if event_type is SCALAR or event_type is ALIAS:
-            self._record_key_and_anchor(event)
+            self._record_key(event)
             if self.spans:
                 self.spans[-1].end = event.end_mark.index
         elif event_type is MAPPING or event_type is SEQUENCE:
-            self._record_key_and_anchor(event)
+            self._record_key(event)
             self.open_collections.append(_OpenCollection(bool(event.flow_style), self._record_indentation(event)))
         elif event_type is MAPPING_END or event_type is SEQUENCE_END:
             # The end mark of a block collection is at the next token, which is too late.
@@ -300,8 +297,8 @@ class _ChunkScanner:
         elif event_type is DOCUMENT_END and event.explicit:
             self.document_end_offset = event.start_mark.index
 
-    def _record_key_and_anchor(self, event: Any) -> None:
-        """Start a span at each top-level key, and record the anchors that the current span defines and uses."""
+    def _record_key(self, event: Any) -> None:
+        """Start a span at each top-level key."""
         if len(self.open_collections) == 1:
             if self.root_child_count % 2 == 0:  # Keys and values alternate.
                 self._start_span(event)
@@ -310,14 +307,7 @@ class _ChunkScanner:
             is_block_mapping = type(event) is MAPPING and not event.flow_style
             is_empty = type(event) is SCALAR and not event.value
             if not (is_block_mapping or is_empty):
-                raise _UnsupportedLayoutError
-        if event.anchor is None or not self.spans:
-            return
-        span = self.spans[-1]
-        if type(event) is not ALIAS:
-            span.anchors.add(event.anchor)
-        elif event.anchor not in span.anchors:
-            span.external_anchors.add(event.anchor)
+                raise UnsupportedLayoutError
 
     def _record_indentation(self, event: Any) -> int | None:
         """Record a block collection's indentation relative to its parent. For a mapping, return its keys' column."""
@@ -338,7 +328,7 @@ class _ChunkScanner:
         line_start = self.text.rfind("\n", 0, key_offset) + 1
         column = key_offset - line_start
         if self.text[line_start:key_offset].strip(" ") or (self.key_column is not None and column != self.key_column):
-            raise _UnsupportedLayoutError
+            raise UnsupportedLayoutError
         self.key_column = column
         self.spans.append(_KeySpan(self._resolve_key(event), line_start, line_start))
 
@@ -351,7 +341,7 @@ class _ChunkScanner:
             if event.anchor is not None:
                 self.keys_by_anchor[event.anchor] = value
         else:
-            raise _UnsupportedLayoutError
+            raise UnsupportedLayoutError
         if value is MERGE:
             return None
         return str(convert_key(value))

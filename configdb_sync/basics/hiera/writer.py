@@ -1,18 +1,19 @@
-"""Rewrite a Hiera file with minimal changes that can be reverted byte for byte (U10, U18).
+"""Rewrite a Hiera file with minimal changes that can be reverted byte for byte (U10, U18, U45).
 
 The *original* is the file as it was written on the node, without overrides. The *target* is the desired data.
 
-A rewrite replaces the top-level keys whose values change, appends new keys, and expands any YAML aliases that refer to
-a changed key. As a check, the new content is then parsed and compared with the target, including its types.
+A rewrite edits the lines of the values that change (see ``entry_text``), and appends new keys. The new content is then
+parsed and compared with the target, including its types. A value that changed as a side effect, such as an alias to an
+edited value, is corrected by another edit.
 
-The rewrite saves the original text of each affected key, so that the next rewrite can reconstruct the original. If
-someone else has changed a key's text in the meantime, the saved text is obsolete, and the key's current text becomes
-its original. Merely moving the key within the file does not count as a change.
+The rewrite saves the original text of each affected top-level key, so that the next rewrite can reconstruct the
+original. If someone else has changed a key's text in the meantime, only the overridden values are taken from the saved
+text, and the other changes become part of the original. Merely moving the key does not count as a change.
 
 In the following cases, the file cannot be restored key by key, so its entire text is saved under ``ENTIRE_FILE``:
 
-* A key is removed.
-* The file has a top-level mapping in braces, explicit keys (``? key``), duplicate keys or top-level merge keys.
+* A top-level key is removed.
+* The file has a top-level mapping in braces or explicit keys (``? key``), or a top-level merge key hides a change.
 * The name of a changed key is the empty string, which is reserved for ``ENTIRE_FILE``.
 
 The target is JSON, so it lacks Ruby types such as Symbols (see ``type_marks``). The types are looked up first in the
@@ -29,13 +30,18 @@ from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.dumper import YamlStyle, check_serializable, dump_block
+from configdb_sync.basics.hiera.entry_text import clear_undefined_aliases, edit_entry, restore_entry
 from configdb_sync.basics.hiera.errors import build_document_error
-from configdb_sync.basics.hiera.file_text import FileText
+from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
+from configdb_sync.basics.hiera.splitter import BOM
 from configdb_sync.basics.hiera.type_marks import restore_key_type, restore_types, to_json
 from configdb_sync.errors import DocumentError
 
 ENTIRE_FILE = ""
 """The key in ``Rewrite.original_texts`` for the text of an entire file."""
+
+_MAX_EDIT_PASSES = 3
+"""The first pass writes the changes, and the others correct side effects. One correction can cause another."""
 
 
 @dataclass(frozen=True)
@@ -99,7 +105,7 @@ def render_new_file(target: Mapping[str, Json], marks: Mapping[str, Json] | None
     """Return the content of a new file. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby."""
     for key, value in target.items():
         _check_block(key, value)
-    return _render_entire_file(_KeyRenderer(HieraReader(), target, None, (marks or {},)), YamlStyle())
+    return _render_entire_file(_KeyRenderer(HieraReader(), target, marks or {}), YamlStyle())
 
 
 def rewrite_document(
@@ -107,6 +113,7 @@ def rewrite_document(
     target: Mapping[str, Json],
     original_texts: Mapping[str, OriginalText] | None = None,
     marks: Mapping[str, Json] | None = None,
+    base_values: Mapping[str, Json] | None = None,
 ) -> Rewrite:
     """Rewrite a file so that it contains ``target``.
 
@@ -114,13 +121,16 @@ def rewrite_document(
     key (see ``type_marks``), and is used where the file itself does not determine the type. Raises ``DocumentError`` if
     ``target`` cannot be written as YAML for Ruby.
 
+    ``base_values`` is the file's data without overrides. It tells the overrides from other programs' edits within a
+    top-level key. Omit it if the file was generated again, so that an edited key's current text becomes its original.
+
     Every rewrite starts from the node's original file, not from the previous rewrite. Writing the original values
     therefore always restores the original file byte for byte:
 
     >>> reader = HieraReader()
     >>> rewrite = rewrite_document(reader.read(b"debug:   no  # quiet"), {"debug": True})
     >>> rewrite.raw
-    b'debug: true'
+    b'debug:   true  # quiet'
     >>> rewrite_document(reader.read(rewrite.raw), {"debug": False}, rewrite.original_texts).raw
     b'debug:   no  # quiet'
     """
@@ -129,36 +139,25 @@ def rewrite_document(
         if current.values.get(key, ABSENT) is not value:
             _check_block(key, value)
     current_text = reader.parse_file_text(current.raw)
-    original = _restore_original(reader, current, current_text, original_texts or {})
+    original = _restore_original(reader, current, current_text, original_texts or {}, base_values)
     if _has_same_values(original, target):
         return Rewrite(original.raw, {})
-    renderer = _KeyRenderer(reader, target, original, (current.get_type_marks(), marks or {}))
+    original_marks = {**dict.fromkeys(original.values), **original.get_type_marks()}
+    renderer = _KeyRenderer(reader, target, {**(marks or {}), **current.get_type_marks(), **original_marks})
     file_text = current_text if original is current else reader.parse_file_text(original.raw)
-    original_text = original.raw.decode("utf-8")
-    if file_text is None:
-        # The keys are not on separate lines, so the formatting cannot be preserved.
-        raw = _render_entire_file(renderer, YamlStyle())
-    elif (rewrite := _rewrite_by_key(renderer, original, file_text)) is None:
-        raw = _render_entire_file(renderer, replace(file_text.style, newline="\n"))
-    elif _can_revert_by_key(reader, rewrite, original_text):
+    if file_text is not None and (rewrite := _rewrite_by_key(renderer, original, file_text)):
         return rewrite
-    else:
-        # The minimal edit is correct, but reverting it requires the entire original text, for example because a key was
-        # removed.
-        raw = rewrite.raw
-    return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(original_text, raw.decode("utf-8"))})
-
-
-def _can_revert_by_key(reader: HieraReader, rewrite: Rewrite, original_text: str) -> bool:
-    """Return whether restoring each key's saved text reproduces the original file exactly."""
-    if ENTIRE_FILE in rewrite.original_texts:
-        return False  # A key named "" has changed, and its text would be mistaken for the entire file.
-    texts_by_key = {key: saved.text for key, saved in rewrite.original_texts.items()}
-    return _render_with_restored_keys(reader.parse_file_text(rewrite.raw), texts_by_key) == original_text
+    # The keys cannot be edited separately, so the formatting cannot be preserved.
+    style = YamlStyle() if file_text is None else replace(file_text.style, newline="\n")
+    return _build_entire_rewrite(_render_entire_file(renderer, style), original.raw.decode("utf-8"))
 
 
 def _restore_original(
-    reader: HieraReader, current: HieraDocument, file_text: FileText | None, original_texts: Mapping[str, OriginalText]
+    reader: HieraReader,
+    current: HieraDocument,
+    file_text: FileText | None,
+    original_texts: Mapping[str, OriginalText],
+    base_values: Mapping[str, Json] | None,
 ) -> HieraDocument:
     """Return the document as the node wrote it, by reverting the replacements that are still in the file."""
     if ENTIRE_FILE in original_texts and original_texts[ENTIRE_FILE].is_replaced_by(current.raw.decode("utf-8")):
@@ -168,10 +167,12 @@ def _restore_original(
     if file_text is None:
         return current
     texts_by_key = {
-        section.key: original_texts[section.key].text
-        for section in file_text.sections
-        if section.key and section.key in original_texts and original_texts[section.key].is_replaced_by(section.text)
+        key: original_texts[key].text
+        for key, text in file_text.get_texts_by_key().items()
+        if key and key in original_texts and original_texts[key].is_replaced_by(text)
     }
+    if base_values is not None and original_texts.keys() - texts_by_key:
+        texts_by_key = _restore_edited_keys(current, file_text, original_texts, base_values) | texts_by_key
     if not texts_by_key:
         return current
     original = _parse_or_none(reader, _render_with_restored_keys(file_text, texts_by_key))
@@ -186,15 +187,41 @@ def _restore_original(
     return original or current
 
 
+def _restore_edited_keys(
+    current: HieraDocument,
+    file_text: FileText,
+    original_texts: Mapping[str, OriginalText],
+    base_values: Mapping[str, Json],
+) -> dict[str, str]:
+    """Return the text that each rewritten key would have with other programs' edits, but without the overrides."""
+    texts = file_text.get_texts_by_key()
+    saved_texts = {key: saved.text for key, saved in original_texts.items() if key in texts}
+    # The saved texts are parsed as part of a file, because they can contain aliases to other keys.
+    if ENTIRE_FILE in original_texts:
+        saved = _parse_or_none(current.reader, original_texts[ENTIRE_FILE].text)
+    else:
+        saved = _parse_or_none(current.reader, _render_with_restored_keys(file_text, saved_texts))
+    if saved is None or (saved_file := current.reader.parse_file_text(saved.raw)) is None:
+        return {}
+    restored_texts = {key: "" for key, text in saved_texts.items() if not text and key not in base_values}
+    for key, saved_text in saved_file.get_texts_by_key().items():
+        if texts.get(key, saved_text) != saved_text:
+            values = [each.get(key, ABSENT) for each in (current.values, saved.values, base_values)]
+            restored_texts[key] = _restore_block(texts[key], saved_text, values, file_text.style)
+    return restored_texts
+
+
 def _render_with_restored_keys(file_text: FileText | None, texts_by_key: Mapping[str, str]) -> str | None:
-    """Return a file's text with the given key texts restored, or None if a key is missing or duplicated."""
+    """Return a file's text with the given key texts restored, or None if a key is missing."""
     if file_text is None:
         return None
     indexes_by_key = {key: file_text.find_section_indexes(key) for key in texts_by_key}
-    if any(len(indexes) != 1 for indexes in indexes_by_key.values()):
+    if not all(indexes_by_key.values()):
         return None
-    file_text = file_text.replace_sections({indexes_by_key[key][0]: text for key, text in texts_by_key.items() if text})
-    for index in sorted((indexes_by_key[key][0] for key, text in texts_by_key.items() if not text), reverse=True):
+    file_text = file_text.replace_sections(
+        {indexes_by_key[key][-1]: text for key, text in texts_by_key.items() if text}
+    )
+    for index in sorted((indexes_by_key[key][-1] for key, text in texts_by_key.items() if not text), reverse=True):
         file_text = file_text.remove_section(index)
     return file_text.render()
 
@@ -208,41 +235,53 @@ def _parse_or_none(reader: HieraReader, text: str | None) -> HieraDocument | Non
 
 @dataclass(frozen=True, slots=True)
 class _KeyRenderer:
-    """Renders the top-level keys of ``target`` as YAML.
-
-    Ruby types, such as Symbols, are taken from ``original``. For a key that is not in ``original``, they are taken from
-    the first entry in ``fallback_marks`` that contains the key.
-    """
+    """Renders the top-level keys of ``target`` as YAML, with the Ruby types in ``marks``."""
 
     reader: HieraReader
     target: Mapping[str, Json]
-    original: HieraDocument | None
-    fallback_marks: tuple[Mapping[str, Json], ...]
+    marks: Mapping[str, Json]
 
     def get_marks(self, key: str) -> Mapping[str, Json]:
-        if self.original is not None and key in self.original.values:
-            key_marks = self.original.get_type_marks().get(key)
-        else:
-            key_marks = next((marks[key] for marks in self.fallback_marks if key in marks), None)
+        key_marks = self.marks.get(key)
         return key_marks if isinstance(key_marks, Mapping) else {}
 
     def render(self, key: str, style: YamlStyle, column: int = 0) -> str:
         """Return the lines of a top-level key, without the final newline."""
         return _render_block(key, self.target[key], self.get_marks(key), style, column)
 
-    def matches_target(self, document: HieraDocument, old_marks: Mapping[str, Json], written_keys: set[str]) -> bool:
-        """Return whether a document contains the target values with the expected Ruby types.
+    def edit(self, key: str, text: str, document: HieraDocument, file_text: FileText) -> str:
+        """Return ``text``, which defines a top-level key in ``document``, with the differing values replaced."""
+        old = [document.values[key], document.get_type_marks().get(key, {}).get("value")]
+        new = [self.target[key], self.get_marks(key).get("value")]
+        try:
+            return _edit_block(text, old, new, file_text.style)
+        except UnsupportedLayoutError:
+            return self.render(key, file_text.style, file_text.key_column)
 
-        The ``written_keys`` must have the types with which they were rendered. All other keys must still have the types
-        recorded in ``old_marks``.
-        """
-        if not _has_same_values(document, self.target):
-            return False
+    def list_differing_keys(self, document: HieraDocument) -> list[str]:
+        """Return the top-level keys whose values or Ruby types differ between a document and the target."""
         marks = document.get_type_marks()
-        expected_marks = dict(old_marks)
-        for key in written_keys:
-            expected_marks[key] = _compute_expected_marks(key, self.target[key], self.get_marks(key))
-        return all((marks.get(key) or {}) == (expected_marks.get(key) or {}) for key in self.target)
+        return [
+            key
+            for key in {**self.target, **document.values}
+            if not is_json_equal(document.values.get(key, ABSENT), self.target.get(key, ABSENT))
+            or not self._has_expected_types(key, marks.get(key, {}))
+        ]
+
+    def _has_expected_types(self, key: str, actual_marks: Json) -> bool:
+        marks = self.get_marks(key)
+        if actual_marks == marks:
+            return True
+        return bool(actual_marks == _compute_expected_marks(key, self.target[key], marks))
+
+
+_restore_block = cache_large_blocks(restore_entry)
+
+
+@cache_large_blocks
+def _edit_block(text: str, old: list[Json], new: list[Json], style: YamlStyle) -> str:
+    """Edit a top-level key. ``old`` and ``new`` each consist of a value and its type marks."""
+    return edit_entry(text, restore_types(*old), restore_types(*new), style)
 
 
 @cache_large_blocks
@@ -273,60 +312,65 @@ def _render_entire_file(renderer: _KeyRenderer, style: YamlStyle) -> bytes:
     blocks = [renderer.render(key, style) for key in renderer.target]
     text = "\n".join(["---", *blocks, ""]) if blocks else "--- {}\n"
     raw = text.encode("utf-8")
-    if not renderer.matches_target(renderer.reader.read(raw), {}, set(renderer.target)):
+    if renderer.list_differing_keys(renderer.reader.read(raw)):
         raise build_document_error("the data cannot be written as YAML that Ruby reads back unchanged")
     return raw
 
 
-def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: FileText) -> Rewrite | None:
-    """Replace individual keys in the file. Return None if the result would not match the target data."""
-    changed_keys = {
-        key
-        for key in renderer.target
-        if key not in original.values or not is_json_equal(original.values[key], renderer.target[key])
-    }
-    changed_indexes = {index for index, section in enumerate(file_text.sections) if section.key in changed_keys}
-    removed_indexes = {
-        index
-        for index, section in enumerate(file_text.sections)
-        if section.key is not None and section.key not in renderer.target
-    }
+def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, original_file: FileText) -> Rewrite | None:
+    """Edit individual keys in the file. Return None if the result would not match the target data."""
+    reader, document, file_text = renderer.reader, original, original_file
+    keys = renderer.list_differing_keys(original)
+    # If the edits do not produce the target, a last pass replaces the top-level keys that still differ.
+    for should_edit in [True] * _MAX_EDIT_PASSES + [False]:
+        new_file = _write_keys(renderer, keys, document, file_text, should_edit=should_edit)
+        # In YAML, new lines can change the meaning of other lines, so parse the result to verify it.
+        new_document = _parse_edited_file(reader, new_file.render()) if new_file.sections else None
+        if new_document is None or (parsed_file := reader.parse_file_text(new_document.raw)) is None:
+            continue
+        document, file_text = new_document, parsed_file
+        keys = renderer.list_differing_keys(document)
+        if not keys:
+            return _build_rewrite(document.raw, file_text, original_file)
+    return None
 
-    # If a key contains an alias to a changed key, expand the alias so that its value does not change too.
-    new_texts: dict[int, str] = {}
-    original_texts: dict[str, OriginalText] = {}
-    for index in sorted(changed_indexes | _find_dependent_sections(file_text, changed_indexes | removed_indexes)):
-        key = file_text.sections[index].key
-        if key is None or len(file_text.find_section_indexes(key)) > 1:
-            return None  # Original text is saved by key name, which is ambiguous for merge keys and duplicate keys.
-        new_texts[index] = renderer.render(key, file_text.style, file_text.key_column)
-        original_texts[key] = OriginalText.from_replacement(file_text.sections[index].text, new_texts[index])
-    new_file = file_text.replace_sections(new_texts)
-    for index in sorted(removed_indexes, reverse=True):
-        new_file = new_file.remove_section(index)
-    for key in renderer.target:
-        if key in changed_keys and not file_text.find_section_indexes(key):
+
+def _write_keys(
+    renderer: _KeyRenderer, keys: list[str], document: HieraDocument, file_text: FileText, *, should_edit: bool
+) -> FileText:
+    """Remove, append or change top-level keys. Unless ``should_edit`` is set, a changed key is rendered anew."""
+    for key in keys:
+        indexes = file_text.find_section_indexes(key)
+        if key not in renderer.target:
+            for index in reversed(indexes):
+                file_text = file_text.remove_section(index)
+            continue
+        if indexes and should_edit:
+            text = renderer.edit(key, file_text.sections[indexes[-1]].text, document, file_text)
+        else:
             text = renderer.render(key, file_text.style, file_text.key_column)
-            original_texts[key] = OriginalText.from_replacement("", text)
-            new_file = new_file.append_section(key, text)
-
-    # In YAML, new lines can change the meaning of adjacent lines, so parse the result to verify it.
-    document = _parse_or_none(renderer.reader, new_file.render()) if new_file.sections else None
-    if document is None or not renderer.matches_target(document, original.get_type_marks(), set(original_texts)):
-        return None
-    return Rewrite(document.raw, original_texts)
+        file_text = file_text.replace_sections({indexes[-1]: text}) if indexes else file_text.append_section(key, text)
+    return file_text
 
 
-def _find_dependent_sections(file_text: FileText, changed_indexes: set[int]) -> set[int]:
-    """Return the indexes of the sections that depend on a changed section through aliases, directly or indirectly."""
-    dependents: set[int] = set()
-    while True:
-        affected_indexes = changed_indexes | dependents
-        new_dependents = {
-            index
-            for index, section in enumerate(file_text.sections)
-            if index not in affected_indexes and section.dependencies & affected_indexes
-        }
-        if not new_dependents:
-            return dependents
-        dependents |= new_dependents
+def _parse_edited_file(reader: HieraReader, text: str) -> HieraDocument | None:
+    """Parse a file in which anchors may have been removed. Their aliases get a placeholder for the next pass."""
+    bom = BOM if text.startswith(BOM) else ""
+    return _parse_or_none(reader, text) or _parse_or_none(reader, bom + clear_undefined_aliases(text.removeprefix(bom)))
+
+
+def _build_rewrite(raw: bytes, file_text: FileText, original_file: FileText) -> Rewrite:
+    """Save the original text of each changed key, or of the entire file if the keys' texts would not restore it."""
+    old_texts, new_texts = original_file.get_texts_by_key(), file_text.get_texts_by_key()
+    replaced_texts = {key: old_texts.get(key, "") for key, text in new_texts.items() if text != old_texts.get(key)}
+    original_text = original_file.render()
+    # The text of a key named "" would be mistaken for the entire file.
+    if ENTIRE_FILE in replaced_texts or _render_with_restored_keys(file_text, replaced_texts) != original_text:
+        return _build_entire_rewrite(raw, original_text)
+    return Rewrite(
+        raw, {key: OriginalText.from_replacement(text, new_texts[key]) for key, text in replaced_texts.items()}
+    )
+
+
+def _build_entire_rewrite(raw: bytes, original_text: str) -> Rewrite:
+    return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(original_text, raw.decode("utf-8"))})

@@ -72,7 +72,7 @@ def test_unchanged_target_leaves_the_file_unchanged() -> None:
 
 def test_other_keys_keep_their_bytes() -> None:
     rewrite = rewrite_and_check(FILE, {"a": {"new": [1, {"deep": "x"}]}})
-    block = b'a:\n    new:\n      - 1\n      - deep: "x"\n'
+    block = b'a:  # one\n    new:\n      - 1\n      - deep: "x"\n'
     assert rewrite.raw == FILE.replace(b"a: 1  # one\n", block)
     assert get_original_texts(rewrite) == {"a": "a: 1  # one"}
     rewrite = rewrite_and_check(FILE, {"c": None})
@@ -82,7 +82,7 @@ def test_other_keys_keep_their_bytes() -> None:
 
 def test_comments_between_keys_stay_and_inner_comments_are_saved() -> None:
     rewrite = rewrite_and_check(FILE, {"b": {"x": [3]}})
-    assert b"# about b\nb:\n    x:\n      - 3\n\n# about c\n" in rewrite.raw
+    assert b"# about b\nb:\n    x:   # kept as it is\n      - 3\n\n# about c\n" in rewrite.raw
     assert get_original_texts(rewrite) == {"b": "b:\n    x: [1, 2]   # kept as it is\n    list:\n      - p\n      - q"}
 
 
@@ -161,13 +161,13 @@ def test_missing_final_newline_is_preserved() -> None:
 
 def test_indentation_follows_the_file() -> None:
     raw = b"--- \n  a: \n    b: 1\n  c: \n    - x\n"
-    assert rewrite_and_check(raw, {"a": {"b": [2]}}).raw == b"--- \n  a:\n    b:\n      - 2\n  c: \n    - x\n"
+    assert rewrite_and_check(raw, {"a": {"b": [2]}}).raw == b"--- \n  a: \n    b:\n      - 2\n  c: \n    - x\n"
 
 
 def test_aliases_to_a_changed_key_are_expanded() -> None:
     raw = b"a: &x\n  k: 1\nb:\n  <<: *x\n  l: 2\nc: &y [*x]\nd: *y\ne: &x 5\nf: *x\n"
     rewrite = rewrite_and_check(raw, {"a": 7})
-    assert rewrite.raw == (b"a: 7\nb:\n  k: 1\n  l: 2\nc:\n- k: 1\nd:\n- k: 1\ne: &x 5\nf: *x\n")
+    assert rewrite.raw == (b"a: &x 7\nb:\n  k: 1\n  l: 2\nc: &y\n- k: 1\nd:\n- k: 1\ne: &x 5\nf: *x\n")
     assert get_original_texts(rewrite) == {
         "a": "a: &x\n  k: 1",
         "b": "b:\n  <<: *x\n  l: 2",
@@ -183,7 +183,6 @@ def test_aliases_to_a_changed_key_are_expanded() -> None:
     [
         b"{a: 1, b: 2}\n",
         b"? a\n: 1\nb: 2\n",
-        b"a: 1\nb: 2\na: 3\n",
         b"--- {}\n",
         b"b: &b {a: 1}\n<<: *b\n",
         b"a: 1\rb: 2\r",
@@ -229,7 +228,7 @@ def test_second_override_keeps_the_original_text() -> None:
         first_write.original_texts,
     )
     assert get_original_texts(second_write) == {"a": "a: 1  # one", "c": 'c: "text"'}
-    assert second_write.raw == FILE.replace(b"a: 1  # one", b"a: 3").replace(b'c: "text"', b"c: 1")
+    assert second_write.raw == FILE.replace(b"a: 1", b"a: 3").replace(b'c: "text"', b"c: 1")
     target = {**HieraReader().read(second_write.raw).values, "a": 1}
     third_write = rewrite_document(HieraReader().read(second_write.raw), target, second_write.original_texts)
     assert (third_write.raw, get_original_texts(third_write)) == (
@@ -240,7 +239,7 @@ def test_second_override_keeps_the_original_text() -> None:
 
 def test_key_rewritten_by_the_node_becomes_the_new_original() -> None:
     first_write = rewrite_and_check(FILE, {"a": 2, "c": 3, "new": 4})
-    node_raw = first_write.raw.replace(b"a: 2", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
+    node_raw = first_write.raw.replace(b"a: 2  # one", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
     document = HieraReader().read(node_raw)
     node_values = {**document.values, "c": "text"}
     second_write = rewrite_document(document, {**node_values, "a": 6, "c": 4}, first_write.original_texts)
@@ -294,12 +293,12 @@ def test_invalid_original_texts_do_not_affect_values(original_texts: dict[str, s
 def test_overridden_key_takes_its_ruby_types_from_the_original_text() -> None:
     raw = b"s: :sym\nt: 2016-01-01\nm:\n  1: :a\n:k: 1\n"
     first = rewrite_and_check(raw, {"s": "plain", "m": {"1": "x"}, ":k": 2})
-    assert first.raw == b's: "plain"\nt: 2016-01-01\nm:\n  1: "x"\n:k: 2\n'
+    assert first.raw == b"s: plain\nt: 2016-01-01\nm:\n  1: x\n:k: 2\n"
     reader = HieraReader()
     second = rewrite_document(
         reader.read(first.raw), {"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, first.original_texts
     )
-    assert second.raw == b's: :other\nt: "x"\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
+    assert second.raw == b's: :other\nt: x\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
 
 
 def test_new_key_takes_its_ruby_types_from_the_given_marks() -> None:

@@ -20,7 +20,7 @@ import pytest
 from benchmarks.trees import ENVIRONMENT_ID, format_fqdn, write_environment
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.hiera import block_parser, file_text, writer
+from configdb_sync.basics.hiera import block_parser, entry_text, file_text, writer
 from configdb_sync.configdb.server import block_store
 from configdb_sync.core.sync import diff
 from configdb_sync.infrastructure.store import records
@@ -38,6 +38,7 @@ OPTIONS = ("--env", ENVIRONMENT_ID)
 COUNTED_FUNCTIONS: dict[str, tuple[Any, str, str]] = {
     "parse YAML": (block_parser, "parse_yaml", "arguments"),
     "locate keys": (file_text, "iter_events", "arguments"),
+    "locate nested keys": (entry_text, "iter_events", "arguments"),
     "check for YAML": (writer, "check_serializable", "arguments"),
     "serialize YAML": (writer, "dump_block", "result"),
     "parse JSON": (jsonvalues._STRICT_DECODER, "raw_decode", "result"),
@@ -101,7 +102,7 @@ def iter_runs(cli: CommandLine, nodes_dir: Path, node_count: int, rule: Sequence
     yield "added node", "watch --apply"
     yield "added node, with recorded edits", "sync"
     yield "idle", "watch"
-    assert all('port: "x"' in path.read_text() for path in nodes_dir.glob("node-*/etc/astute.yaml"))
+    assert all("port: 'x'" in path.read_text() for path in nodes_dir.glob("node-*/etc/astute.yaml"))
     assert cli("override", "unset", key, *scope, *OPTIONS).code == 0
     yield "removed rules", "sync"
 

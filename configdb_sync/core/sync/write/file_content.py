@@ -120,9 +120,12 @@ def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rew
     elif decision.file_action is FileAction.REPLACE and document is not None:
         original_texts = {} if source.record is None else source.record.original_texts
         marks = {} if source.record is None else source.record.marks
+        base_values = None
         if document.marker is not None:
+            # The marker shows that the file was at most edited since the last write, and not generated again.
+            base_values = decision.node_values.values_in_file
             document = document.reader.read(replace_marker(document.raw, None))
-        rewrite = rewrite_document(document, decision.target, original_texts, {**marks, **inherited_marks})
+        rewrite = rewrite_document(document, decision.target, original_texts, {**marks, **inherited_marks}, base_values)
     else:
         return None
     return replace(rewrite, raw=replace_marker(rewrite.raw, decision.marker))

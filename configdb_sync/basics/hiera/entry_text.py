@@ -1,0 +1,348 @@
+"""Edit the text of a YAML entry so that only the lines of the changed values differ (U45).
+
+An *entry* is a key with its value, or a list item. It is split into its children, and only the children that differ are
+split further. A value that cannot be split, such as an alias or a collection in flow style, is replaced as a whole.
+
+An edit can change the meaning of other lines, for example through an alias. The caller must therefore parse the
+resulting file and check its values (see ``writer``).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from difflib import SequenceMatcher
+from itertools import islice, zip_longest
+from operator import eq
+from typing import Any
+
+from yaml.error import YAMLError
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, dumps_canonical, is_json_equal
+from configdb_sync.basics.hiera.builder import Value
+from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block, dump_item, dump_leaf, dump_literal, dump_nested
+from configdb_sync.basics.hiera.events import (
+    ALIAS,
+    MAPPING,
+    MAPPING_END,
+    SCALAR,
+    SEQUENCE,
+    SEQUENCE_END,
+    ScalarCache,
+    convert_key,
+    iter_events,
+    resolve_scalar_event,
+)
+from configdb_sync.basics.hiera.file_text import UnsupportedLayoutError, find_last_line_end
+from configdb_sync.basics.hiera.scalars import MERGE, RubyScalar, ScalarError
+from configdb_sync.basics.hiera.type_marks import to_json
+
+_GAP = re.compile(r"(?:[ \t\r\n]|#[^\n]*\n)*")
+_COLON = re.compile(r"[ \t]*:")
+_COMMENT = re.compile(r"[ \t]+#[^\r\n]*")
+_LITERAL_START = re.compile(r"\|[-+]?(?:[ \t][^\n]*)?\r?\n(?P<indent> +)\S")
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    """A key with its value, or a list item.
+
+    Attributes:
+        text: The entry's lines, without the final newline. In ``- a: 1``, the text of ``a`` has a space for the dash.
+        lead: The text since the previous entry: a newline, and any comments and blank lines.
+        key: The key, or None for a list item.
+    """
+
+    text: str
+    lead: str = ""
+    key: str | RubyScalar | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class _Layout:
+    """The parts of an entry's text.
+
+    Attributes:
+        label: The text up to and including the colon or the dash.
+        event: The value's first parser event, which has its position, anchor and style.
+        value_end: The offset of the end of the value.
+        head: The text before the first child's ``lead``.
+        children: The entries of a block mapping or block list. Empty if the value cannot be split.
+        is_compact: Whether the first child is on the line of the dash, as in ``- a: 1``.
+    """
+
+    text: str
+    label: str
+    event: Any
+    value_end: int
+    head: str = ""
+    children: Sequence[_Entry] = ()
+    is_compact: bool = False
+
+    def has_children(self, event_type: type) -> bool:
+        return bool(self.children) and type(self.event) is event_type
+
+    def render(self, children: Iterable[_Entry]) -> str:
+        """Return the entry's text with other children."""
+        body = "".join(child.lead + child.text for child in children)
+        return self.head + (body.lstrip(" \r\n") if self.is_compact else body)
+
+
+def edit_entry(text: str, old: Value, new: Value, style: YamlStyle) -> str:
+    """Return the text of an entry with its value changed from ``old`` to ``new``.
+
+    New keys follow the existing keys. A removed key or item takes the comment lines above it along.
+
+    >>> edit_entry("user:   'nova'  # since 9.0", "nova", "admin", YamlStyle())
+    "user:   'admin'  # since 9.0"
+
+    Raises:
+        UnsupportedLayoutError: The text does not start with a dash, or with a key and a colon.
+    """
+    if is_json_equal(old, new):
+        return text
+    layout = _split_entry(text, style)
+    try:
+        if new and isinstance(new, dict) and isinstance(old, dict) and layout.has_children(MAPPING):
+            return layout.render(_edit_keys(layout.children, old, new, style))
+        if new and isinstance(new, list) and isinstance(old, list) and layout.has_children(SEQUENCE):
+            return layout.render(_edit_items(layout.children, old, new, style))
+    except UnsupportedLayoutError:
+        pass  # A child cannot be edited, so this entry has the smallest value that can be replaced.
+    return _replace_value(layout, new, style)
+
+
+def _edit_keys(children: Sequence[_Entry], old: Value, new: Value, style: YamlStyle) -> list[_Entry]:
+    # In Ruby, the last definition of a key wins, whether it is a duplicate or comes from a merge key.
+    last_children = {child.key: child for child in children}
+    if MERGE in last_children and (last_children[MERGE] is not children[0] or old.keys() - new or "<<" in old):
+        raise UnsupportedLayoutError
+    edited = []
+    for child in children:
+        if child.key in new and child is last_children[child.key]:
+            edited.append(replace(child, text=edit_entry(child.text, old.get(child.key), new[child.key], style)))
+        elif child.key in new or child.key is MERGE:
+            edited.append(child)
+    column = _measure_indent(children[0].text)
+    return edited + [
+        _Entry(dump_block(key, value, style, column), style.newline)
+        for key, value in new.items()
+        if key not in last_children and not is_json_equal(old.get(key, ABSENT), value)
+    ]
+
+
+def _edit_items(children: Sequence[_Entry], old: Value, new: Value, style: YamlStyle) -> list[_Entry]:
+    if len(children) != len(old):
+        raise UnsupportedLayoutError  # A later merge key hides this list.
+    column = _measure_indent(children[0].text)
+    quote = _get_quote(_split_entry(children[-1].text, style).event)
+    edited = []
+    for old_index, item in zip(_match_items(old, new), new, strict=True):
+        if old_index is None:
+            edited.append(_Entry(dump_item(item, style, column, quote), style.newline))
+        else:
+            child = children[old_index]
+            edited.append(replace(child, text=edit_entry(child.text, old[old_index], item, style)))
+    return edited
+
+
+def _match_items(old: list[Value], new: list[Value]) -> list[int | None]:
+    """Return, for each new item, the index of the old item that it keeps or replaces. None means an insertion."""
+    old_texts, new_texts = ([dumps_canonical(to_json(item)[0]) for item in items] for items in (old, new))
+    matcher = SequenceMatcher(None, old_texts, new_texts)
+    ranges = [opcode[1:] for opcode in matcher.get_opcodes()]
+    # If items repeat, the matcher can report a move where an item has only changed.
+    if sum(map(eq, old_texts, new_texts)) >= sum(match.size for match in matcher.get_matching_blocks()):
+        ranges = [(0, len(old), 0, len(new))]
+    return [
+        old_index
+        for old_start, old_end, new_start, new_end in ranges
+        for old_index, new_index in zip_longest(range(old_start, old_end), range(new_start, new_end))
+        if new_index is not None
+    ]
+
+
+def _replace_value(layout: _Layout, value: Value, style: YamlStyle) -> str:
+    """Replace an entry's whole value. Keep its key, anchor and comment, and if possible its quoting."""
+    text, label, event = layout.text, layout.label, layout.event
+    start, column, quote = event.start_mark.index, _measure_indent(text), _get_quote(event)
+    anchor = f" &{event.anchor}" if event.anchor and type(event) is not ALIAS else ""
+    if _is_block_collection(event) or quote in {"|", ">"}:
+        first_line, _, _ = text[len(label) :].partition("\n")
+        match = None if layout.is_compact else _COMMENT.search(first_line)
+    else:
+        match = _COMMENT.match(text, layout.value_end) or _COMMENT.match(text, len(label))
+    comment = match[0] if match else ""
+
+    if value and isinstance(value, dict | list):
+        if not label.endswith("-"):
+            return label + anchor + comment + style.newline + dump_nested(value, style, column)
+        item = dump_item(value, style, column)
+        return label + anchor + comment + style.newline + item.replace("-", " ", 1) if anchor or comment else item
+    spaces = text[len(label) : start]
+    prefix = label + anchor + (spaces if spaces and not spaces.strip(" \t") else " ")
+    if (literal := _LITERAL_START.match(text, start)) and (lines := dump_literal(value, len(literal["indent"]))):
+        return style.newline.join([prefix + lines[0] + comment, *lines[1:]])
+    return prefix + dump_leaf(value, quote) + comment
+
+
+def _get_quote(event: Any) -> str:
+    """Return the character that gives a scalar its style, or "" if it is plain. Other values count as quoted."""
+    return (event.style or "") if type(event) is SCALAR else '"'
+
+
+def restore_entry(text: str, saved_text: str, values: Sequence[Json], style: YamlStyle) -> str:
+    """Restore the original text of the overridden values in an entry that another program has also edited (U18).
+
+    A value is overridden if it differs from its base value. Its text is restored only if the saved text still has that
+    base value. All other lines remain as they are.
+
+    Args:
+        saved_text: The entry's text before the overrides and the other program's edits.
+        values: The value of ``text``, the value of ``saved_text``, and the base value. Each may be ``ABSENT``.
+    """
+    current_value, saved_value, base_value = values
+    if text == saved_text or _measure_indent(text) != _measure_indent(saved_text):
+        return text
+    try:
+        layout, saved = _split_entry(text, style), _split_entry(saved_text, style)
+    except UnsupportedLayoutError:
+        return text
+    if layout.has_children(MAPPING) and saved.has_children(MAPPING) and all(isinstance(each, dict) for each in values):
+        return layout.render(_restore_keys(layout.children, saved.children, values, style))
+    # An alias to an overridden value was expanded, although its own value did not change.
+    was_replaced = not is_json_equal(current_value, base_value) or _count_aliases(saved_text) > _count_aliases(text)
+    return saved_text if was_replaced and is_json_equal(saved_value, base_value) else text
+
+
+def _restore_keys(
+    children: Sequence[_Entry], saved_children: Sequence[_Entry], values: Sequence[Json], style: YamlStyle
+) -> list[_Entry]:
+    current_values, saved_values, base_values = values
+    last_children = {child.key: child for child in children}
+    saved_texts = {child.key: child.text for child in saved_children}
+
+    # A key that an override removed returns to its place after the nearest key that is still there.
+    removed_after: dict[object, list[_Entry]] = {}
+    previous_key = None
+    for child in saved_children:
+        if child.key in last_children:
+            previous_key = child.key
+        elif str(child.key) in base_values:
+            removed_after.setdefault(previous_key, []).append(child)
+
+    restored = removed_after.pop(None, [])
+    for child in children:
+        name = str(child.key)
+        saved_value, base_value = saved_values.get(name, ABSENT), base_values.get(name, ABSENT)
+        if child.key in saved_texts and child is last_children[child.key]:
+            child_values = current_values.get(name, ABSENT), saved_value, base_value
+            restored.append(replace(child, text=restore_entry(child.text, saved_texts[child.key], child_values, style)))
+        elif child.key in saved_texts or child.key is MERGE or not is_json_equal(saved_value, base_value):
+            restored.append(child)
+        else:
+            # An override added this key, so any comment above it is someone else's.
+            restored.append(_Entry("", child.lead.removesuffix("\n").removesuffix("\r")))
+        restored += removed_after.pop(child.key, [])
+    return restored
+
+
+def _count_aliases(text: str) -> int:
+    return sum(type(event) is ALIAS for event in iter_events(text))
+
+
+def clear_undefined_aliases(text: str) -> str:
+    """Replace each alias that has lost its anchor with ``{}``, so that a file can be parsed and edited again.
+
+    Text with a syntax error is returned unchanged. ``text`` must not start with a byte order mark.
+    """
+    anchors, parts, offset = set(), [], 0
+    try:
+        for event in iter_events(text):
+            if type(event) is not ALIAS:
+                anchors.add(getattr(event, "anchor", None))
+            elif event.anchor not in anchors:
+                parts.append(text[offset : event.start_mark.index])
+                offset = event.end_mark.index
+    except YAMLError:
+        return text
+    return "{}".join([*parts, text[offset:]])
+
+
+def _split_entry(text: str, style: YamlStyle) -> _Layout:
+    """Locate an entry's value and its children. Raises ``UnsupportedLayoutError``."""
+    try:
+        events = islice(iter_events(text), 2, None)  # Skip the start of the stream and of the document.
+        label_end = _measure_indent(text) + 1
+        if type(next(events)) is MAPPING:
+            if (colon := _COLON.match(text, next(events).end_mark.index)) is None:
+                raise UnsupportedLayoutError
+            label_end = colon.end()
+        event = next(events)
+        nodes = list(_iter_child_nodes(events)) if _is_block_collection(event) else []
+        layout = _Layout(text, text[:label_end], event, nodes[-1][1] if nodes else _skip_node(event, events))
+    except YAMLError:
+        raise UnsupportedLayoutError from None
+    try:
+        return _add_children(layout, nodes, style) if nodes else layout
+    except (UnsupportedLayoutError, ScalarError):
+        return layout
+
+
+def _add_children(layout: _Layout, nodes: list[tuple[Any, int]], style: YamlStyle) -> _Layout:
+    """Return the layout of a block collection with its children. Raises ``UnsupportedLayoutError``."""
+    text, scalar_cache = layout.text, ScalarCache()
+    is_mapping = type(layout.event) is MAPPING
+    first_start = layout.event.end_mark.index  # The start event ends at the first key or dash.
+    is_compact = "\n" not in text[:first_start]
+    head_end = first_start if is_compact else len(text[: text.index("\n")].removesuffix("\r"))
+
+    children: list[_Entry] = []
+    offset = head_end
+    for index in range(0, len(nodes), 2 if is_mapping else 1):
+        start = gap.end() if (gap := _GAP.match(text, offset)) else offset
+        event, value_end = nodes[index]
+        key = None
+        if is_mapping and type(event) is SCALAR and event.start_mark.index == start:
+            key = convert_key(resolve_scalar_event(event, scalar_cache))
+            _, value_end = nodes[index + 1]
+        elif is_mapping or not text.startswith("-", start):
+            raise UnsupportedLayoutError  # For example, the key is explicit (``? key``) or an alias.
+        line_start = text.rfind("\n", 0, start) + 1
+        end = find_last_line_end(text, start, value_end, len(text))
+        lead = text[offset:line_start] or style.newline
+        children.append(_Entry(" " * (start - line_start) + text[start:end], lead, key))
+        offset = end
+    return replace(layout, head=text[:head_end], children=children, is_compact=is_compact)
+
+
+def _iter_child_nodes(events: Iterator[Any]) -> Iterator[tuple[Any, int]]:
+    """Yield the first event and the end offset of each key, value or item of the collection that has just started."""
+    for event in events:
+        if type(event) is MAPPING_END or type(event) is SEQUENCE_END:
+            return
+        yield event, _skip_node(event, events)
+
+
+def _skip_node(first_event: Any, events: Iterator[Any]) -> int:
+    """Consume the remaining events of a key or value, and return the offset of its end."""
+    event = last_event = first_event
+    flow_styles = []
+    while True:
+        event_type = type(event)
+        if event_type is MAPPING or event_type is SEQUENCE:
+            flow_styles.append(event.flow_style)
+        elif event_type is SCALAR or event_type is ALIAS or flow_styles.pop():
+            last_event = event  # The end event of a block collection is ignored, because it is at the next token.
+        if not flow_styles:
+            return int(last_event.end_mark.index)
+        event = next(events)
+
+
+def _is_block_collection(event: Any) -> bool:
+    return type(event) in {MAPPING, SEQUENCE} and not event.flow_style
+
+
+def _measure_indent(text: str) -> int:
+    return len(text) - len(text.lstrip(" "))
