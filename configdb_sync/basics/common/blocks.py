@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import sys
 import threading
+import zlib
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
@@ -40,6 +41,8 @@ MIN_LARGE_CHARS = 16_000
 _MIN_LARGE_ITEMS = 30
 _MAX_LARGE_RESULTS = 16
 _MAX_EARLIER_BLOCKS = 4
+
+_ZLIB_HEADER = b"\x78\x9c"
 
 
 class BlockReader(Generic[T]):
@@ -229,6 +232,26 @@ def hash_block(block: Serializable) -> str:
 def dump_member(key: str, block: Serializable) -> str:
     """Return ``"key":block`` as compact ASCII JSON, for ``jsonvalues.join_members``."""
     return jsonvalues.dumps({key: block})[1:-1]
+
+
+def compress_parts(parts: Sequence[str]) -> bytes:
+    """Compress one or more ASCII texts into a single zlib stream, caching the result for large parts (U13).
+
+    >>> zlib.decompress(compress_parts(["a", "b"]))
+    b'ab'
+    """
+    # A zlib stream consists of a header, any number of DEFLATE blocks, and a checksum (RFC 1950).
+    *first_parts, last_part = parts
+    final_block = zlib.compress(last_part.encode("ascii"), wbits=-zlib.MAX_WBITS)
+    checksum = zlib.adler32("".join(parts).encode("ascii"))
+    return b"".join([_ZLIB_HEADER, *map(_deflate_part, first_parts), final_block, checksum.to_bytes(4, "big")])
+
+
+@cache_large_blocks
+def _deflate_part(text: str) -> bytes:
+    """Return DEFLATE blocks that end at a byte boundary, so that other blocks can follow."""
+    compressor = zlib.compressobj(wbits=-zlib.MAX_WBITS)
+    return compressor.compress(text.encode("ascii")) + compressor.flush(zlib.Z_SYNC_FLUSH)
 
 
 def list_changed_paths(before: Document, after: Document) -> list[tuple[str, ...]]:

@@ -54,8 +54,11 @@ MIN_BLOCK_CHARS = 4096
 Smaller values remain in the document body, where they compress better and do not need a separate row.
 """
 
-_MAX_CACHED_BLOCK_CHARS = 4 << 20
-"""The size of the block cache. In a cloud of 1,000 nodes, the blocks of one node take 2 MB."""
+_MAX_CACHED_BLOCK_CHARS = 8 << 20
+"""The size of the block cache. In a cloud of 1,000 nodes, the blocks of one node take 2 MB.
+
+A sync reads up to four versions of a block for each node: the old and the new one, with and without overrides.
+"""
 
 _JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")

@@ -13,6 +13,7 @@ Records are stored separately for each *source*, which is the location that the 
 from __future__ import annotations
 
 import hashlib
+import re
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -23,7 +24,7 @@ import sqlalchemy as sa
 from cachetools import LRUCache
 from sqlalchemy import Connection
 
-from configdb_sync.basics.common.blocks import cache_large_blocks, is_large
+from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS, cache_large_blocks, compress_parts, is_large
 from configdb_sync.basics.common.checksums import add_checksum, verify_checksum
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
@@ -33,6 +34,7 @@ from configdb_sync.basics.common.jsonvalues import (
     combine_digests,
     compress_json,
     decompress_json,
+    dumps,
 )
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.writer import OriginalText
@@ -122,6 +124,8 @@ class _PackedValue(msgspec.Struct, frozen=True):
     packed: bytes
 
 
+_LARGE_PACKED_VALUE = re.compile(f'("packed":"[^"]{{{MIN_LARGE_CHARS},}})')
+
 _StoredValue: TypeAlias = list[Json] | _PackedValue
 """The stored form of a value: ``[value]`` if small, ``_PackedValue`` if large, or ``[]`` for ``ABSENT``.
 
@@ -175,7 +179,9 @@ def encode_record(record: Record) -> bytes:
         has_kept_changes=record.has_kept_changes,
         values_before_edits=[(path, _encode_value(value)) for path, value in record.values_before_edits.items()],
     )
-    return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
+    text = dumps(add_checksum(msgspec.to_builtins(stored_record)))
+    # Packed values are the same on all nodes, and compressing them with every record would take a fifth of a sync.
+    return compress_parts(_LARGE_PACKED_VALUE.split(text))
 
 
 def decode_record(body: bytes) -> Record:

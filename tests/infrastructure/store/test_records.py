@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS, LargeBlockCache
 from configdb_sync.basics.common.checksums import add_checksum
 from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json
 from configdb_sync.basics.hiera.writer import OriginalText
@@ -116,6 +118,14 @@ def test_large_values_round_trip_and_are_shared() -> None:
     first, second = (decode_record(encode_record(LARGE_RECORD)) for _ in range(2))
     assert first == LARGE_RECORD
     assert first.overridden["nodes"].node_value is second.values_before_edits["nodes",]
+
+
+def test_record_that_is_compressed_in_parts_round_trips() -> None:
+    """U13: only a value that is still large after packing becomes a separate part."""
+    value = random.Random(0).randbytes(MIN_LARGE_CHARS).hex()
+    record = Record("v", (), overridden={"key": OverriddenKey(value, (value + "x", value))})
+    with LargeBlockCache().activate():
+        assert [decode_record(encode_record(record)) for _ in range(2)] == [record, record]
 
 
 def test_large_values_in_the_format_of_0_1_2_are_read() -> None:

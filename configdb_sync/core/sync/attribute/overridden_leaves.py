@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
+from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
     Document,
@@ -54,7 +55,7 @@ def iter_overridden_leaves(
     key: str, overridden_key: OverriddenKey, file_value: JsonOrAbsent
 ) -> Iterator[OverriddenLeaf]:
     """Yield each key in a top-level block for which a sync wrote something other than the base value."""
-    return _split_leaf(OverriddenLeaf((key,), overridden_key.node_value, overridden_key.written_values, file_value))
+    return iter(_split_block(key, overridden_key.node_value, list(overridden_key.written_values), file_value))
 
 
 def iter_written_leaves(key: str, overridden_key: OverriddenKey) -> Iterator[OverriddenLeaf]:
@@ -72,6 +73,13 @@ def iter_written_changes(overridden: Mapping[str, OverriddenKey]) -> Iterator[tu
         for block in state.written_values:
             for path in find_changed_paths(state.node_value, block, (key,)):
                 yield path, get_value(block, path[1:])  # The block is the value of the path's first segment.
+
+
+@cache_large_blocks
+def _split_block(
+    key: str, node_value: JsonOrAbsent, written_values: list[JsonOrAbsent], file_value: JsonOrAbsent
+) -> list[OverriddenLeaf]:
+    return list(_split_leaf(OverriddenLeaf((key,), node_value, written_values, file_value)))
 
 
 def _split_leaf(leaf: OverriddenLeaf) -> Iterator[OverriddenLeaf]:
