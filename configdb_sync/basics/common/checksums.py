@@ -5,17 +5,19 @@ Schema validation is not sufficient, because it cannot distinguish a deleted ent
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 
-from configdb_sync.basics.common.jsonvalues import Json, Serializable, hash_value
+from configdb_sync.basics.common.jsonvalues import Json, Serializable, dumps_canonical
 
 _CHECKSUM_KEY = "checksum"
 _CHECKSUM_DIGITS = 16
 
 
-def add_checksum(fields: Mapping[str, Serializable]) -> dict[str, Json]:
-    """Return ``fields`` together with their checksum."""
-    return {**fields, _CHECKSUM_KEY: hash_value(fields)[:_CHECKSUM_DIGITS]}
+def add_checksum(fields: Mapping[str, Serializable], canonical_json: str | None = None) -> dict[str, Json]:
+    """Return ``fields`` together with their checksum. Pass their ``canonical_json`` if it is already known."""
+    digest = hashlib.sha256((canonical_json or dumps_canonical(fields)).encode("ascii")).hexdigest()
+    return {**fields, _CHECKSUM_KEY: digest[:_CHECKSUM_DIGITS]}
 
 
 def verify_checksum(stored: Json) -> dict[str, Json]:

@@ -12,11 +12,14 @@ Records are stored separately for each *source*, which is the location that the 
 
 from __future__ import annotations
 
+import base64
 import hashlib
-import re
+import json
+import math
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 import msgspec
@@ -34,7 +37,6 @@ from configdb_sync.basics.common.jsonvalues import (
     combine_digests,
     compress_json,
     decompress_json,
-    dumps,
 )
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.writer import OriginalText
@@ -124,8 +126,6 @@ class _PackedValue(msgspec.Struct, frozen=True):
     packed: bytes
 
 
-_LARGE_PACKED_VALUE = re.compile(f'("packed":"[^"]{{{MIN_LARGE_CHARS},}})')
-
 _StoredValue: TypeAlias = list[Json] | _PackedValue
 """The stored form of a value: ``[value]`` if small, ``_PackedValue`` if large, or ``[]`` for ``ABSENT``.
 
@@ -179,9 +179,36 @@ def encode_record(record: Record) -> bytes:
         has_kept_changes=record.has_kept_changes,
         values_before_edits=[(path, _encode_value(value)) for path, value in record.values_before_edits.items()],
     )
-    text = dumps(add_checksum(msgspec.to_builtins(stored_record)))
-    # Packed values are the same on all nodes, and compressing them with every record would take a fifth of a sync.
-    return compress_parts(_LARGE_PACKED_VALUE.split(text))
+    fields = msgspec.to_builtins(stored_record, builtin_types=[bytes])
+    canonical_json = "".join(_dump_in_parts(fields, sort_keys=True))
+    return compress_parts(_dump_in_parts(add_checksum(fields, canonical_json), sort_keys=False))
+
+
+def _dump_in_parts(fields: Mapping[str, object], *, sort_keys: bool) -> list[str]:
+    """Return a record's compact JSON in parts, with a separate part for each large packed value.
+
+    These values are the same on all nodes. Escaping and compressing them for every record would take a third of a sync.
+    """
+    large_texts = []
+
+    def encode_packed(packed: bytes) -> str | float:
+        text = _encode_base64(packed)
+        if len(text) < MIN_LARGE_CHARS:
+            return text
+        large_texts.append(text)
+        return math.nan  # This placeholder is unambiguous, because the YAML and JSON parsers reject NaN.
+
+    outline = json.dumps(fields, separators=(",", ":"), sort_keys=sort_keys, default=encode_packed)
+    first_part, *later_parts = outline.split('{"packed":NaN}')
+    parts = [first_part]
+    for large_text, later_part in zip(large_texts, later_parts, strict=True):
+        parts += ['{"packed":"', large_text, '"}' + later_part]
+    return parts
+
+
+@lru_cache(maxsize=16)
+def _encode_base64(packed: bytes) -> str:
+    return base64.b64encode(packed).decode("ascii")
 
 
 def decode_record(body: bytes) -> Record:

@@ -201,7 +201,7 @@ def list_other_lines(raw: bytes, path: tuple[Any, ...] = ()) -> list[str]:
     lines = raw.decode().replace("- ", "  ").replace("-\n", "  \n").split("\n")
     if not path:
         return lines
-    node = yaml.compose(raw, yaml.CSafeLoader)
+    node: Any = yaml.compose(raw, yaml.CSafeLoader)
     for key in path:
         if isinstance(key, int):
             first = node = node.value[key]

@@ -123,7 +123,7 @@ def test_large_values_round_trip_and_are_shared() -> None:
 def test_record_that_is_compressed_in_parts_round_trips() -> None:
     """U13: only a value that is still large after packing becomes a separate part."""
     value = random.Random(0).randbytes(MIN_LARGE_CHARS).hex()
-    record = Record("v", (), overridden={"key": OverriddenKey(value, (value + "x", value))})
+    record = Record("v", (), overridden={"key": OverriddenKey(value, (value + "x", value, '{"packed":NaN}'))})
     with LargeBlockCache().activate():
         assert [decode_record(encode_record(record)) for _ in range(2)] == [record, record]
 
