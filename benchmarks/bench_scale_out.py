@@ -164,7 +164,7 @@ def _measure_first_stage(master: Master, nodes_dir: Path, limits: Limits) -> Ite
     # Rules need an environment, which the sync of one node creates.
     master.sync("--node", "1")
     assignments = choose_assignments(nodes_dir / "node-1/etc/hiera")
-    # A block that a rule changes is rewritten for each node; see docs/design/performance.md.
+    # bench_large_blocks.py measures a rule in the largest block.
     assignments = [assignment for assignment in assignments if not assignment.startswith("network_")][:RULE_COUNT]
     master.run("override", "set", *assignments, "--all")
     baseline = _measure_baseline(nodes_dir)
