@@ -373,12 +373,28 @@ def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks
             failures[rule] = "ConfigDB, which cannot remove a top-level key"
         elif rule.data_source is not None and rule.data_source not in data.values:
             failures[rule] = f"the missing data source {rule.data_source}"
+        elif not blocks and (path := _find_hidden_file(data, rule)):
+            failures[rule] = f"{path}, which has the rest of {format_key([key])} but is not a data source"
         else:
             try:
                 blocks |= dict(_apply_rule(data, blocks, rule))
             except NotAMappingError:
                 failures[rule] = "a list or scalar on its key path"
     return blocks, failures
+
+
+def _find_hidden_file(data: NodeData, rule: Rule) -> str | None:
+    """Return an unsynced file whose complete mapping the rule would hide behind a new, partial mapping, or None.
+
+    This happens if the file was removed from the data sources while the rule was active.
+    """
+    top_key = rule.key[0]
+    # A partial mapping that the node already has is kept, because merging lookups may rely on it.
+    if not creates_partial_mapping(data, rule, ()) or get_blocks(data.rendered, top_key):
+        return None
+    targets = set(find_target_sources(data, rule))
+    lower_gaps = (gap for gap in data.gaps if not targets.isdisjoint(data.hierarchy[: gap.position]))
+    return next((gap.unread_file for gap in lower_gaps if gap.unread_file and top_key in (gap.keys or ())), None)
 
 
 def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[str, Json]]:

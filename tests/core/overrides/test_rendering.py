@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -183,3 +184,12 @@ def test_roles_may_disagree_in_different_data_sources() -> None:
 def test_stored_rule_that_removes_a_top_level_key_is_blocked() -> None:
     rule = build_rule("nova", remove=True)
     assert (render_rules(DATA, [rule]).overrides, list_states(DATA, rule)) == ({}, [State.BLOCKED])
+
+
+def test_rule_does_not_hide_the_mapping_of_a_file_that_is_not_a_data_source() -> None:
+    gaps = (HierarchyGap("", 1, frozenset({"site"}), unread_file="site.yaml"),)
+    rule, partial_mapping = build_rule("site.name", "new"), {"override/node": {"site": {"name": "new"}}}
+    rendering = render_rules(build_data({}, gaps=gaps), [rule])
+    assert rendering.overrides == {}
+    assert "site.yaml" in rendering.blocked[rule]
+    assert render_rules(build_data({}, gaps=gaps, rendered=partial_mapping), [rule]).overrides == partial_mapping
