@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
+from functools import lru_cache
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import get_value, iter_leaves
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
 from configdb_sync.core.overrides.ledger import CopiedValue, compute_digest
-from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.readers.model import ReaderMap
 
 GLOBALS = "globals"
@@ -68,6 +68,60 @@ DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
 
 The table covers fuel-library 9.0 to 10.
 """
+
+_COPIES = (
+    ("amqp_ports", "amqp_port"),
+    ("aodh", "aodh_hash"),
+    ("ceilometer.enabled", "use_ceilometer"),
+    ("cinder_report_interval", "cinder.cinder_report_interval"),
+    ("cinder_service_down_time", "cinder.cinder_service_down_time"),
+    ("memcache_server_port", "memcached_port"),
+    ("murano_settings.murano_glance_artifacts_plugin", "murano.plugins.glance_artifacts_plugin.enabled"),
+    ("network_metadata.vips.database.ipaddr", "database_vip"),
+    ("network_metadata.vips.management.ipaddr", "management_vip"),
+    ("network_metadata.vips.public.ipaddr", "public_vip"),
+    ("network_metadata.vips.service_endpoint.ipaddr", "service_endpoint"),
+    ("network_metadata.vips.vrouter.ipaddr", "management_vrouter_vip"),
+    ("network_metadata.vips.vrouter_pub.ipaddr", "public_vrouter_vip"),
+    ("neutron_agent_down_time", "neutron_config.neutron_agent_down_time"),
+    ("neutron_report_interval", "neutron_config.neutron_report_interval"),
+    ("nova.db_password", "nova_db_password"),
+    ("nova_rate_limits", "nova.nova_rate_limits"),
+    ("nova_report_interval", "nova.nova_report_interval"),
+    ("nova_service_down_time", "nova.nova_service_down_time"),
+    ("novanetwork_parameters", "novanetwork_params"),
+    ("novanetwork_parameters.network_size", "nova.network_size"),
+    ("novanetwork_parameters.num_networks", "nova.num_networks"),
+    ("quantum", "use_neutron"),
+    ("quantum_settings", "neutron_config"),
+    ("quantum_settings.L2.base_mac", "base_mac"),
+    ("quantum_settings.database.passwd", "neutron_db_password"),
+    ("quantum_settings.keystone.admin_password", "neutron_user_password"),
+    ("quantum_settings.metadata.metadata_proxy_shared_secret", "neutron_metadata_proxy_secret"),
+)
+"""The input and result paths of the entries in ``DERIVED_KEYS`` whose values the task copies unchanged."""
+
+_COMPUTATIONS = (
+    ("ceilometer.enabled", "apache_ports"),
+    ("network_metadata.nodes", "*_nodes"),
+    ("network_metadata.nodes", "amqp_hosts"),
+    ("network_metadata.nodes", "memcached_*"),
+    ("network_metadata.vips.management.ipaddr", "database_vip"),
+    ("network_metadata.vips.management.ipaddr", "service_endpoint"),
+    ("network_scheme.endpoints", "*"),
+    ("network_scheme.roles", "*"),
+    ("nova.db_password", "sql_connection"),
+    ("novanetwork_parameters.network_manager", "nova.network_manager"),
+    ("public_ssl.services", "nova.vncproxy_protocol"),
+    ("storage.images_ceph", "glance_*"),
+    ("storage.images_vcenter", "glance_*"),
+    ("storage.tuning_settings", "ceph_tuning_settings"),
+    ("storage.volumes_ceph", "manage_volumes"),
+    ("storage.volumes_lvm", "manage_volumes"),
+    ("storage.volumes_vmdk", "manage_volumes"),
+    ("use_ssl", "nova.vncproxy_protocol"),
+)
+"""The input and result paths of the other entries in ``DERIVED_KEYS`` that involve only a part of a mapping."""
 
 OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
 """Nested keys that the ``globals`` task uses as inputs, although Fuel does not write them to its base files."""
@@ -138,17 +192,51 @@ def list_input_keys(derived_key: str) -> list[str]:
     return [key for key, patterns in DERIVED_KEYS.items() if any(fnmatchcase(derived_key, name) for name in patterns)]
 
 
+@lru_cache(maxsize=4096)
+def is_derived_key(name: str) -> bool:
+    """Return whether the ``globals`` task derives a top-level key from a key with another name."""
+    return bool(list_input_keys(name))
+
+
+def iter_results(input_key: KeyPath, derived_key: str) -> Iterator[tuple[KeyPath, bool]]:
+    """Yield each path in the block ``derived_key`` that depends on ``input_key``, and whether it is an exact copy.
+
+    >>> list(iter_results(("quantum_settings", "L2", "base_mac"), "neutron_config"))
+    [(('neutron_config', 'L2', 'base_mac'), True)]
+    >>> list(iter_results(("nova", "state_path"), "sql_connection"))
+    []
+    """
+    for input_path, result_path, is_copy in _list_derivations(input_key[0], derived_key):
+        if is_copy and is_prefix(input_path, input_key):
+            yield (*result_path, *input_key[len(input_path) :]), True
+        elif is_overlapping(input_path, input_key):
+            yield result_path, False
+
+
+@lru_cache(maxsize=4096)
+def _list_derivations(input_name: str, derived_key: str) -> tuple[tuple[KeyPath, KeyPath, bool], ...]:
+    """Return the input path, the result path and whether it is a copy, for each link between two top-level keys."""
+    if input_name not in list_input_keys(derived_key):
+        return ()
+    derivations = []
+    for entry in (*_COPIES, *_COMPUTATIONS):
+        input_path, result_path = (tuple(text.split(".")) for text in entry)
+        if input_path[0] == input_name and fnmatchcase(derived_key, result_path[0]):
+            derivations.append((input_path, (derived_key, *result_path[1:]), entry in _COPIES))
+    return tuple(derivations) or (((input_name,), (derived_key,), False),)
+
+
 def contains_copy(leaf: JsonOrAbsent, value: JsonOrAbsent) -> bool:
     """Return whether ``value`` occurs in the string ``leaf``, as a password might occur in a connection URL."""
     return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING_LENGTH and value in leaf
 
 
-def is_still_in_globals(copy: CopiedValue, values: Documents) -> bool:
+def is_still_in_globals(copy: CopiedValue, values: Mapping[str, Document]) -> bool:
     """Return whether a node's ``globals`` data still contains a value that was copied from an override."""
     return compute_digest(get_value(values, (GLOBALS, *copy.key))) == copy.digest
 
 
-def find_stale_copies(copies: Iterable[CopiedValue], effective: Documents) -> list[CopiedValue]:
+def find_stale_copies(copies: Iterable[CopiedValue], effective: Mapping[str, Document]) -> list[CopiedValue]:
     """Return the copied values that are still in ``globals`` although the original value has changed."""
     return [
         copy

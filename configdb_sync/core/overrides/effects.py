@@ -15,6 +15,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import deep_merge
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
 from configdb_sync.core.overrides.blocking import describe_cause
+from configdb_sync.core.overrides.hidden_results import find_hidden_results
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import (
     Blocks,
@@ -53,6 +54,10 @@ def compute_state(
         blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
     if blocked_or_shadowed:
         return blocked_or_shadowed
+    hidden_results = find_hidden_results(rendering, override.key)
+    causes = [next((item for item in results if item.is_certain), None) for results in hidden_results.values()]
+    if causes and all(causes):
+        return NodeState(State.SHADOWED, str(causes[0]))
     state = compute_key_state(rendering, override.key, deployments)
     documents = rendering.data.values, rendering.effective
     if is_json_equal(*(_get_values_by_source(get_blocks(files, override.key[0]), override.key) for files in documents)):
@@ -60,7 +65,7 @@ def compute_state(
     if isinstance(override, Rule) and find_hidden_list_sources(rendering, override):
         state = replace(state, hides_list_change=True)
     gaps = rendering.data.find_competing_gaps(rendering.effective, override.key, override.target)
-    return replace(state, may_be_shadowed=True) if gaps else state
+    return replace(state, may_be_shadowed=True) if gaps or hidden_results else state
 
 
 def compute_removal_states(rendering: Rendering, deployments: Collection[KeyDeployment]) -> dict[KeyPath, NodeState]:
@@ -140,7 +145,7 @@ def _find_shadow_of_unread_file(rendering: Rendering, rule: Rule) -> NodeState |
     # Only the top-level keys of such a file are known, so it is impossible to tell whether it hides a nested key.
     if len(rule.key) == 1 and not isinstance(rule.target, dict | list):
         for gap in rendering.data.find_unread_gaps(rendering.effective, rule.key[0]):
-            if gap.unread_file is not None:
+            if gap.unread_file is not None and rule.key[0] in (gap.keys or ()):
                 return NodeState(State.SHADOWED, f"{gap.unread_file}, which is not a data source")
     return None
 

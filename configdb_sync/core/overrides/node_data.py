@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple, TypeAlias
@@ -13,6 +13,7 @@ from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS, is_derived_key, list_input_keys
 from configdb_sync.core.overrides.ledger import KeyDigest, Ledger
 
 Documents: TypeAlias = Mapping[str, Document]
@@ -61,6 +62,18 @@ class RawOverride:
         return self.value
 
 
+class HidingBlock(NamedTuple):
+    """A top-level key that Fuel's ``globals`` task derives, in a data source that takes precedence over ``globals``.
+
+    ``stored_value`` is the value with the overrides that are currently in ConfigDB.
+    """
+
+    data_source: str
+    key: str
+    base_value: Json
+    stored_value: Json
+
+
 @dataclass(frozen=True)
 class NodeData:
     """The data that is needed to render a node's overrides.
@@ -75,6 +88,8 @@ class NodeData:
         missing_types: The Puppet resource types of services that are not on the node. See ``node_services``.
         last_synced: The original value of ``ledger.synced``, if that field was replaced in memory with digests from the
             ``watch`` command. Otherwise None.
+        hiding_blocks: The blocks that hide derived keys, highest priority first. They are not restricted to ``keys``,
+            because they affect the overrides of other keys. See ``hidden_results``.
     """
 
     node: Node
@@ -87,6 +102,7 @@ class NodeData:
     gaps: tuple[HierarchyGap, ...] = ()
     missing_types: frozenset[str] = frozenset()
     last_synced: frozenset[KeyDigest] | None = field(default=None, repr=False)
+    hiding_blocks: tuple[HidingBlock, ...] = field(default=(), repr=False)
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:
@@ -147,7 +163,18 @@ class NodeData:
                 pending=frozenset(entry for entry in ledger.pending if entry.key in keys),
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
-        return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys, gaps, missing_types)
+        return cls(
+            node,
+            tuple(hierarchy),
+            values,
+            rendered,
+            tuple(raw_overrides),
+            ledger,
+            keys,
+            gaps,
+            missing_types,
+            hiding_blocks=tuple(_iter_hiding_blocks(hierarchy, gaps, documents)),
+        )
 
     @property
     def visible_raw(self) -> list[RawOverride]:
@@ -184,6 +211,11 @@ class NodeData:
         """Return the parts of the Hiera hierarchy that could not be read and might hide a top-level key."""
         depths = (index for index, source in enumerate(self.hierarchy) if key in effective.get(source, {}))
         search_depths = {key: next(depths, len(self.hierarchy))}
+        if key in DERIVED_KEYS and GLOBALS in self.hierarchy:
+            # An unread file can also hide a key that the `globals` task derives from this key.
+            names = (name for gap in self.gaps if gap.data_source is None for name in gap.keys or ())
+            derived_keys = (name for name in names if is_derived_key(name) and key in list_input_keys(name))
+            search_depths |= dict.fromkeys(derived_keys, self.hierarchy.index(GLOBALS))
         return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]
 
     def find_competing_gaps(self, effective: Documents, key: KeyPath, value: JsonOrAbsent) -> list[HierarchyGap]:
@@ -206,6 +238,22 @@ class NodeData:
         for source in effective.keys() & rendered.keys():
             effective[source] |= rendered[source]
         return {source: document for source, document in effective.items() if document}
+
+
+def _iter_hiding_blocks(
+    hierarchy: Sequence[str], gaps: Sequence[HierarchyGap], documents: Mapping[str, LevelDocuments]
+) -> Iterator[HidingBlock]:
+    if GLOBALS not in hierarchy:
+        return
+    sources = []
+    for position, source in enumerate(hierarchy[: hierarchy.index(GLOBALS) + 1]):
+        sources += [*(gap.data_source for gap in gaps if gap.data_source and gap.position == position), source]
+    for source in sources[:-1]:
+        levels = documents.get(source, ())
+        values = {key: block for document, _ in levels for key, block in document.items() if is_derived_key(key)}
+        overrides = {key: block for _, document in levels for key, block in document.items() if key in values}
+        for key, block in values.items():
+            yield HidingBlock(source, key, block, overrides.get(key, block))
 
 
 def _filter_keys(document: Document, keys: Collection[str] | None) -> Document:

@@ -32,6 +32,7 @@ from configdb_sync.core.overrides.derived_values import (
 from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_desired_options
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.hidden_results import find_hidden_results
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
@@ -181,14 +182,17 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
     """Yield a warning for each override that might be shadowed by Hiera data that is not in ConfigDB (U33).
 
     A node's Hiera hierarchy can have entries whose contents configdb-sync has not read. If Hiera finds the key in one
-    of those entries first, Puppet does not receive the override.
+    of those entries first, Puppet does not receive the override. A file can also hide a part of what Fuel's
+    ``globals`` task derives from the override (see ``hidden_results``).
     """
     for override in overrides:
         key = override.key
         gaps = rendering.data.find_competing_gaps(rendering.effective, key, override.target)
-        if gaps and compute_state(rendering, override).has_effect:
-            message = f"the override of {format_key(key)} may be shadowed: {gaps[0].description}"
-            yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
+        subject = f"the override of {format_key(key)} may be shadowed"
+        messages = [f"{subject}: {gap.description}" for gap in gaps[:1]]
+        messages += [f"{subject} by {item}" for items in find_hidden_results(rendering, key).values() for item in items]
+        if messages and compute_state(rendering, override).has_effect:
+            yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message) for message in messages)
 
 
 def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
@@ -328,6 +332,18 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
             f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
             f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"
         )
+        sources = [
+            block.data_source
+            for block in rendering.data.hiding_blocks
+            if block.key == copy.key[0]
+            and (value := get_value(rendering.effective, (block.data_source, *copy.key))) is not ABSENT
+            and compute_digest(value) == copy.digest
+        ]
+        if sources:
+            message += (
+                f". The task does not update the same value in {format_names(sources)}, so override"
+                f" {format_key(copy.key)} as well"
+            )
         yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
 
 

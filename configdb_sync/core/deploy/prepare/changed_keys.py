@@ -44,7 +44,7 @@ from configdb_sync.core.overrides.tracking.states import (
 )
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker, predict_sync
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.overrides.warnings import find_literal_key_warnings, find_state_warnings
+from configdb_sync.core.overrides.warnings import find_gap_warnings, find_literal_key_warnings, find_state_warnings
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.fuel.nailgun.client import NailgunClient
 
@@ -120,7 +120,11 @@ class ChangeFinder:
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
             )
-            warnings = (*find_state_warnings(rendering), *find_literal_key_warnings(rendering.data.raw))
+            warnings = (
+                *find_state_warnings(rendering),
+                *dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw])),
+                *find_literal_key_warnings(rendering.data.raw),
+            )
             node_changes = replace(
                 changes[node.id],
                 keys=keys,

@@ -19,6 +19,7 @@ from configdb_sync.basics.common.jsonvalues import Json, Serializable, is_json_e
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.overrides.derived_values import iter_results
 from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering
@@ -93,6 +94,12 @@ def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
         for source in sources
     )
     digest = compute_digest([_follow_path(data.values, key), _follow_path(data.rendered, key), raw, synced_entries])
+    if hiding_values := [
+        [block.data_source, *path, compute_digest(get_value(block.base_value, path[1:]))]
+        for block in data.hiding_blocks
+        for path, _ in iter_results(key, block.key)
+    ]:
+        digest = compute_digest([digest, hiding_values])
     return InputDigest(key, digest, may_equal_fuel)
 
 
