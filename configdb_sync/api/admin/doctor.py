@@ -26,6 +26,7 @@ from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STAT
 from configdb_sync.operations.doctor import bus, master
 from configdb_sync.operations.doctor.results import HealthCheck, build_failed_check, run_check
 from configdb_sync.operations.doctor.settings import redact_setting
+from configdb_sync.operations.doctor.structure import check_structure
 from configdb_sync.operations.findings.store import FindingStore
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
@@ -121,6 +122,17 @@ def _check_configdb(session: Session, environment_id: int | None) -> str:
     # Verify the embedded ConfigDB's database even if the client connects to a server, because a server on this machine
     # may use the same database.
     verify_database(session.configdb_database_url, CONFIGDB_DATABASE)
+    synced_ids: set[int] = set()
+    # Errors are ignored here, because the database check has already reported them.
+    with suppress(ConfigDBSyncError), closing(session.open_database()) as database:
+        deleted_ids = FindingStore(database, session.clock).list_deleted()
+        synced_ids = RunStore(database, session.clock).list_synced_environments() - deleted_ids.keys()
+    for synced_id in sorted(synced_ids):
+        if environment_id in {None, synced_id}:
+            # Each environment can have its own ConfigDB and levels in the Fuel UI.
+            environment_session = session if environment_id else session.for_environment(synced_id, offline=True)
+            with environment_session.open_client() as client:
+                check_structure(client, synced_id, environment_session.settings.levels)
     with session.open_client() as client:
         return master.check_configdb(client, environment_id, is_insecure=session.settings.configdb_insecure)
 

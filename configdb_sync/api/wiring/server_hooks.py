@@ -27,6 +27,7 @@ from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, Unava
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.http.transport import InProcessTransport, WSGIApplication
 from configdb_sync.infrastructure.web.errors import HTTPError
+from configdb_sync.operations.doctor.structure import check_structure
 
 _ACTION = "API write"
 _MAX_LOCK_WAIT_SECONDS = 10.0
@@ -98,6 +99,15 @@ class SessionHooks:
                 raise RetryLaterError(
                     f"the document was stored, but the effective data may be outdated until the next sync: {errors[0]}"
                 )
+
+    def find_structure_problem(self, environment_id: int) -> str | None:
+        """Return the reason why a synced environment can no longer be synced, and the repair, or None."""
+        try:
+            with self._open_client() as client:
+                check_structure(client, environment_id, self.session.settings.levels)
+        except ConfigDBSyncError as error:
+            return str(error)
+        return None
 
     @contextmanager
     def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawEditor]:

@@ -48,7 +48,7 @@ It looks for the internal bookkeeping documents that a sync writes at the root l
 class SyncHooks(Protocol):
     """The node and rule operations that higher layers provide to the server.
 
-    Both methods raise ``RequestError`` to reject a request.
+    ``resolve_levels`` and ``track_write`` raise ``RequestError`` to reject a request.
     """
 
     def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
@@ -64,6 +64,9 @@ class SyncHooks(Protocol):
         client.
         """
 
+    def find_structure_problem(self, environment_id: int) -> str | None:
+        """Return a warning if a synced environment's levels or components would break the next sync."""
+
 
 def call_handler(
     hooks: SyncHooks, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
@@ -71,8 +74,16 @@ def call_handler(
     """Call a route's handler with ``arguments``.
 
     For a third-party request to a synced environment, ``hooks`` resolves the node name in the URL and records any
-    document write in the history.
+    document write in the history. A change to the levels or components that breaks the next sync gets a warning.
     """
+    if route.rule is ConfigDBRule.CHANGE_STRUCTURE and not request.is_own_client:
+        return _change_structure(hooks, request, route, arguments)
+    return _call_with_resolved_levels(hooks, request, route, arguments)
+
+
+def _call_with_resolved_levels(
+    hooks: SyncHooks, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
+) -> Response:
     path = arguments.get("path")
     levels = arguments.get("levels", ()) if path is None else path.levels
     is_write = route.rule is ConfigDBRule.CHANGE_DOCUMENT
@@ -109,6 +120,41 @@ def call_handler(
             report_warnings(response, environment_id, warnings)
             return response
     return route.handler(request, **arguments)
+
+
+def _change_structure(
+    hooks: SyncHooks, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
+) -> Response:
+    """Call a route's handler, and check the synced environments that it has changed."""
+    # A request for a component or a resource definition does not name the environments that it affects.
+    before = request.database.read(_read_synced_structures)
+    response = route.handler(request, **arguments)
+    if before:
+        changed_ids = {row[0] for row in before ^ request.database.read(_read_synced_structures)}
+        report_warnings(response, None, list(filter(None, map(hooks.find_structure_problem, sorted(changed_ids)))))
+    return response
+
+
+def _read_synced_structures(connection: sa.Connection) -> set[tuple[Any, ...]]:
+    """Return the levels and data sources of all synced environments, as rows that start with the environment's ID."""
+    levels, links, components = schema.hierarchy_levels, schema.environment_components, schema.components
+    synced_ids = connection.scalars(
+        sa.select(_DOCUMENTS.c.environment_id)
+        .join(_DEFINITIONS, _DEFINITIONS.c.id == _DOCUMENTS.c.definition_id)
+        .where(_DOCUMENTS.c.level == ROOT[0], _DEFINITIONS.c.name == BOOKKEEPING_DATA_SOURCE)
+    ).all()
+    if not synced_ids:
+        return set()
+    level_query = sa.select(levels.c.environment_id, levels.c.name, levels.c.position).where(
+        levels.c.environment_id.in_(synced_ids)
+    )
+    source_query = (
+        sa.select(links.c.environment_id, components.c.name, _DEFINITIONS.c.name)
+        .join_from(links, components, components.c.id == links.c.component_id)
+        .join(_DEFINITIONS, _DEFINITIONS.c.component_id == components.c.id)
+        .where(links.c.environment_id.in_(synced_ids))
+    )
+    return {tuple(row) for query in (level_query, source_query) for row in connection.execute(query)}
 
 
 def _find_synced_levels(connection: sa.Connection, environment_id: int, level: tuple[str, str]) -> set[tuple[str, str]]:

@@ -58,14 +58,15 @@ def json_response(value: object, status: int = 200, headers: HeaderLines = ()) -
     return ApiResponse(status, encode_json_body(value), headers)
 
 
-def report_warnings(response: Response, environment_id: int, warnings: Sequence[str]) -> None:
+def report_warnings(response: Response, environment_id: int | None, warnings: Sequence[str]) -> None:
     """Log the warnings that a write request caused, and add them to the response headers (F11).
 
-    Headers are used because a 204 response has no body.
+    Headers are used because a 204 response has no body. If the warnings already name their environments, pass None
+    as ``environment_id``.
     """
     lines = [shorten_message(warning) for warning in warnings[:_MAX_WARNINGS]]
     if len(warnings) > len(lines):
         lines.append(f"and {len(warnings) - len(lines)} more")
     for line in lines:
-        log.warning("environment %d: %s", environment_id, line)
+        log.warning("%s%s", "" if environment_id is None else f"environment {environment_id}: ", line)
         response.headers.add(WARNING_HEADER, line.encode("ascii", "replace").decode("ascii"))

@@ -102,7 +102,8 @@ class RemoteEnvironment:
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} has the hierarchy levels {_format_level_names(stored_names)},"
                 f" but the settings have {_format_level_names(self._level_names)}; nothing was changed",
-                hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'",
+                hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'. If"
+                " another tool has changed the levels, `configdb-sync doctor` shows the repair",
             )
         self._load_definitions(self._environment)
         self._reject_lcm_environment()
