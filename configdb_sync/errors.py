@@ -230,6 +230,10 @@ class UnknownOriginError(DecisionRequiredError, AmbiguousError):
     """
 
 
+class UndeclaredFileError(UnknownOriginError):
+    """A file contains overrides, but no longer belongs to a data source, so a sync cannot change or remove them."""
+
+
 class WithheldUploadError(DecisionRequiredError, UnsafeError):
     """A generated file was not uploaded, because too many of its keys have disappeared (RUN-01).
 

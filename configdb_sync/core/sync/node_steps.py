@@ -21,6 +21,7 @@ from configdb_sync.core.sync.decide.failed_files import is_affected_by_overrides
 from configdb_sync.core.sync.decide.override_warnings import find_override_warnings
 from configdb_sync.core.sync.decide.plan_notes import add_notes_and_problems
 from configdb_sync.core.sync.decide.rendered_rules import follow_plugin_copies, render_rules
+from configdb_sync.core.sync.decide.undeclared_files import find_undeclared_overrides
 from configdb_sync.core.sync.decide.unsafe_changes import withhold_shrunken_uploads
 from configdb_sync.core.sync.node_log import log_failure, log_step
 from configdb_sync.core.sync.plan import NodePlan
@@ -90,6 +91,8 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     for error in plan.problems:
         if error.file and error.data_source not in decisions and is_affected_by_overrides(node, error, rendering):
             plan.failed_override_files.append(error.file)
+    if node.supports_writes:
+        plan.problems += find_undeclared_overrides(node, paths)
     return NodeWork(plan.build(), node, decisions, rule_set, rendering)
 
 

@@ -31,6 +31,7 @@ from configdb_sync.errors import (
     ConfigDBSyncError,
     DecisionRequiredError,
     UnavailableError,
+    UndeclaredFileError,
     UnknownOriginError,
     UnsafeError,
 )
@@ -236,7 +237,12 @@ def _suggest_resolution(report: Report) -> str:
             "files that lost most of their keys were not uploaded to ConfigDB: if the loss is intended, upload them"
             f" with `configdb-sync approve {report.unsafe_digest}` and `{sync_command}`"
         )
-    hints = sorted({str(problem.hint) for problem in report.problems if isinstance(problem, UnknownOriginError)})
+    file_hints = {str(problem.hint) for problem in report.problems if isinstance(problem, UndeclaredFileError)}
+    if file_hints:
+        steps.append(f"a file with overrides is no longer synced: {shorten_message(min(file_hints))}")
+    hints = sorted(
+        {str(problem.hint) for problem in report.problems if isinstance(problem, UnknownOriginError)} - file_hints
+    )
     if hints:
         advice = hints[0] if len(hints) == 1 else f"see `configdb-sync plan --env {report.environment}`"
         steps.append(

@@ -107,7 +107,8 @@ def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -
     if finding.kind in {FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}:
         return is_file_synced or not node.failures
     if finding.kind is FindingKind.UNKNOWN_ORIGIN:
-        return is_file_synced
+        # A file that is no longer a data source is never synced, but it may have been deleted or rewritten.
+        return is_file_synced or (not node.problems and options.stage is not Stage.PRE)
     if options.node_changes is ChangeHandling.KEEP:  # In this mode, a sync only writes overrides.
         return finding.kind is FindingKind.PENDING and is_file_synced and not node.pending_keys
     return finding.kind in FILE_KINDS and is_file_synced

@@ -1,0 +1,80 @@
+"""U7, F8: a file that contains overrides is never silently forgotten."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from configdb_sync.errors import UndeclaredFileError
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
+
+
+def set_hierarchy(cloud: Cloud, *levels: str) -> None:
+    (cloud.root / "node-1/etc/hiera.yaml").write_text(f":backends: [yaml]\n:hierarchy: [{', '.join(levels)}]\n")
+
+
+def declare(cloud: Cloud, *entries: str, in_fuel: bool = False) -> None:
+    if in_fuel:
+        cloud.rewrite(1, "astute", **{"configdb-sync": {"metadata": {"data_sources": list(entries)}}})
+    else:
+        cloud.settings["data_sources"] = [*DEFAULT_SETTINGS["data_sources"], *entries]  # type: ignore[misc]
+
+
+def override_site(cloud: Cloud, entry: str = "site", *, in_fuel: bool = False) -> bytes:
+    """Sync a temporary override to ``site.yaml``, and return the file's original content."""
+    cloud.add_node(1)
+    original = cloud.write(1, "site", {"banner": "old"})
+    set_hierarchy(cloud, "site", "astute")
+    declare(cloud, entry, in_fuel=in_fuel)
+    cloud.sync()
+    assert cloud.cli("override", "set", "banner=new", "--all", "--for", "1h", "--sync").code == 0
+    return original
+
+
+@pytest.mark.parametrize("case", ["named", "plugin-setting", "reformatted", "left-hierarchy"])
+def test_file_is_reported_until_it_is_declared_again(empty_cloud: Cloud, case: str) -> None:
+    cloud, entry, in_fuel = empty_cloud, "local=site" if case == "named" else "site", case == "plugin-setting"
+    original = override_site(cloud, entry, in_fuel=in_fuel)
+    declare(cloud, in_fuel=in_fuel)
+    if case == "reformatted":
+        cloud.load_and_dump(1, "site")
+    if case == "left-hierarchy":
+        set_hierarchy(cloud, "astute")
+    cloud.clock.sleep(7200)
+    (problem,) = cloud.env.sync().problems
+    assert isinstance(problem, UndeclaredFileError)
+    assert (problem.file, problem.data_source) == ("site.yaml", entry.partition("=")[0])
+
+    declare(cloud, entry, in_fuel=in_fuel)
+    cloud.sync(accept="configdb" if case == "reformatted" else None)
+    assert cloud.read(1, "site") == {"banner": "old"}
+    assert case == "reformatted" or cloud.path(1, "site").read_bytes() == original
+    declare(cloud, in_fuel=in_fuel)
+    cloud.sync()
+
+
+def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
+    cloud = empty_cloud
+    override_site(cloud)
+    declare(cloud)
+    for command in ("override unset banner --all --sync", "plan", "watch", "sync --stage pre", "sync --stage main"):
+        result = cloud.cli(*command.split())
+        assert "add 'site' to the data_sources setting" in result.out, command
+        assert (result.code == 0) == ("--stage" in command)
+    assert "pending" in cloud.cli("override", "list").out
+
+    cloud.path(1, "site").unlink()
+    cloud.sync()
+    assert cloud.cli("status", "--exit-code").code == 0
+
+
+def test_copy_that_hiera_does_not_read_is_ignored(empty_cloud: Cloud) -> None:
+    cloud = empty_cloud
+    override_site(cloud)
+    shutil.copy(cloud.path(1, "site"), cloud.path(1, "copy"))
+    cloud.sync()
+    set_hierarchy(cloud, "site", "copy", "astute")
+    assert [problem.file for problem in cloud.env.sync().problems] == ["copy.yaml"]
