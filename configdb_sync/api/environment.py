@@ -195,21 +195,23 @@ class Environment:
             ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
         from configdb_sync.api.wiring import runs
+        from configdb_sync.api.wiring.failed_starts import record_failed_start
         from configdb_sync.api.wiring.tracking import find_running_batch
 
         settings = runs.limit_waits(self.session.settings, stage)
         session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())
         if stage is not None and session.nailgun_timeout is None:
             session = replace(session, nailgun_timeout=threading.Event())
-        options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
+        with record_failed_start(session, self.id, stage):
+            options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
+            selection, source = parse_selection(node, role), self._get_source_or_last_used()
         options = replace(
             options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)
         )
-        selection, source = parse_selection(node, role), self._get_source_or_last_used()
         if stage is None:  # A tenant mismatch must not fail a deployment, so a stage only logs a warning.
             self.check_tenant()
         job = runs.SyncJob(session, options)
-        with supervise(job):
+        with supervise(job), record_failed_start(session, self.id, stage):
             if stage is not None and selection.selects_all_nodes:
                 selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:

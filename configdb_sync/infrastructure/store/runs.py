@@ -41,6 +41,8 @@ WAITING = "waiting"
 DIED = "DIED"
 INTERRUPTED = "INTERRUPTED"
 RUNNING = "RUNNING"
+NO_SOURCE = "no source"
+"""The ``source`` of a stage that failed before its sync started."""
 IS_WAITING = RUN_NODES.c.outcome == WAITING
 _FLUSH_INTERVAL_SECONDS = 1.0
 _HAS_SYNCED_A_NODE = sa.exists().where(
@@ -123,11 +125,31 @@ class RunJournal:
 
         def insert_run(connection: Connection) -> None:
             connection.execute(sa.update(RUNS).where(open_runs).values(outcome=DIED))
-            number = get_next_number(connection, RUNS.c.number)
-            started = self._clock.now().timestamp()
-            connection.execute(sa.insert(RUNS).values(**asdict(run_info), number=number, started=started))
+            self._insert_run(connection)
 
         self._database.write(insert_run)
+
+    def record_failed_start(self, exit_code: ExitCode, report: Mapping[str, Any]) -> None:
+        """Record a run that failed before ``begin``. Does nothing if the run has already been recorded.
+
+        The caller does not need the environment lock, so another run may be active.
+        """
+        active_run = RunStore(self._database, self._clock).find_running(self._run_info.environment)
+
+        def insert_run(connection: Connection) -> None:
+            if connection.scalar(sa.select(RUNS.c.id).where(RUNS.c.id == self._run_info.id)) is None:
+                self._insert_run(connection)
+                self._write_outcome_and_report(connection, {"outcome": exit_code.name, "exit": int(exit_code)}, report)
+                if active_run is not None:
+                    # The watcher and the status rely on the active run being the latest run.
+                    number = get_next_number(connection, RUNS.c.number)
+                    connection.execute(sa.update(RUNS).where(RUNS.c.id == active_run.id).values(number=number))
+
+        self._database.write(insert_run)
+
+    def _insert_run(self, connection: Connection) -> None:
+        number, started = get_next_number(connection, RUNS.c.number), self._clock.now().timestamp()
+        connection.execute(sa.insert(RUNS).values(**asdict(self._run_info), number=number, started=started))
 
     def sort_by_last_sync(self, node_ids: Sequence[str]) -> list[str]:
         """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order.
@@ -356,8 +378,11 @@ class RunStore:
         return self._fetch_runs(query)
 
     def list_stages(self, environment_id: int) -> list[StoredRun]:
-        """Return the syncs that the plugin's stages have run in an environment, oldest first."""
-        is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None))
+        """Return the syncs that the plugin's stages have run in an environment, oldest first.
+
+        Stages that failed before their sync started are omitted, so that they still count as missed (F10).
+        """
+        is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None), RUNS.c.source != NO_SOURCE)
         return self._fetch_runs(sa.select(RUNS).where(is_stage).order_by(RUNS.c.number))
 
     def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
