@@ -137,7 +137,7 @@ class Tenants:
                 self._build_change_info(), tenant_id, retention // timedelta(microseconds=1)
             )
         environments = [build_tenant_environment(holding) for holding in deletion.holdings]
-        return TenantDeletion(environments, from_microseconds(deletion.purge_after))
+        return TenantDeletion(environments, from_microseconds(deletion.purge_after), deletion.warning)
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
         """Cancel a tenant's pending deletion, and return the environments where its data will be synced again."""

@@ -96,7 +96,10 @@ def status(
     Each key is counted once per node. To list the findings, run `configdb-sync watch --last`.
     """
     export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
-    output.show(StatusOutput(export.summaries), empty_message="No environment has a status yet.")
+    empty_message = "No environment is being synced." if export.obstacles else "No environment has a status yet."
+    output.show(StatusOutput(export.summaries), empty_message=empty_message)
+    for obstacle in export.obstacles:
+        show_note(add_environment(f"Environment {obstacle.environment}: {obstacle.description}.", obstacle.environment))
     for summary in export.environments:
         notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary, export.findings))
         show_notes(add_environment(note, summary.environment) for note in notes)
@@ -167,11 +170,10 @@ def _explain_undeployed_keys(export: StatusExport) -> None:
 
 
 def _explain_missing_status(export: StatusExport) -> None:
-    for environment_id in export.unlisted_ids:
+    for environment_id in sorted({*export.unlisted_ids} - {obstacle.environment for obstacle in export.obstacles}):
         show_note(
             f"Environment {environment_id} is in ConfigDB, but has no status."
-            " Either it has not been synced with this state directory, or its"
-            " tenant is marked for deletion."
+            " It has not been synced with this state directory."
         )
     for environment in export.environments:
         if environment.status is None:

@@ -21,7 +21,7 @@ from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
-from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message
+from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message, show_note
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.errors import ConfigDBError
@@ -262,6 +262,8 @@ def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
     _show_environments(deletion.environments, "will stop syncing")
     deadline = format_time(deletion.recoverable_until)
     show_message(f"To undo this, run `configdb-sync tenant recover {shlex.quote(tenant)}` before {deadline}.")
+    if deletion.warning:
+        show_note(f"Warning: {deletion.warning}.")
 
 
 @tenant_group.command("recover", example="configdb-sync tenant recover acme")

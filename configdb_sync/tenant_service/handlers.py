@@ -16,7 +16,7 @@ from msgspec import UNSET
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.infrastructure.web.errors import http_error, quote_value
 from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag
-from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse
+from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, report_warnings
 from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.tenant_service import move_xml, representations
 from configdb_sync.tenant_service.messages import (
@@ -152,14 +152,17 @@ def _check_status_unchanged(body: TenantBody, tenant: Tenant | None) -> None:
 def delete_tenant(request: Request[Query]) -> ApiResponse:
     """Mark a tenant for deletion (T5)."""
     reject_body(request)
-    request.context.registry.mark_deleted(
+    deletion = request.context.registry.mark_deleted(
         build_request_change_info(request),
         request.resource.tenant,
         request.context.limits.retention,
         lambda tenant: _check_tenant_preconditions(request.conditions, tenant),
     )
     request.context.wake_worker()
-    return ApiResponse(204)
+    response = ApiResponse(204)
+    if deletion.warning:
+        report_warnings(response, None, [deletion.warning])
+    return response
 
 
 def recover_tenant(request: Request[Query]) -> ApiResponse:

@@ -7,6 +7,7 @@ transaction.
 from __future__ import annotations
 
 import json
+import shlex
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -14,6 +15,7 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
+from configdb_sync.basics.common.names import format_names
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, FORMER_HOMES, HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import (
     ConcurrentPurgeError,
@@ -24,6 +26,7 @@ from configdb_sync.tenants.errors import (
 )
 from configdb_sync.tenants.paths import find_text_problem
 from configdb_sync.tenants.rows import (
+    IS_LIVE,
     PURGE,
     EnvironmentHolding,
     RegistryTransaction,
@@ -54,10 +57,12 @@ class Deletion:
     Attributes:
         holdings: The environments in which the tenant owns data.
         purge_after: The time after which the tenant will be purged, in microseconds since 1970.
+        warning: How the deletion affects Fuel deployments. None if the tenant has no environments.
     """
 
     holdings: list[EnvironmentHolding]
     purge_after: int
+    warning: str | None
 
 
 def validate_metadata(metadata: Mapping[str, str]) -> dict[str, str]:
@@ -233,7 +238,32 @@ def mark_deleted(
     purge_after = max(transaction.time, last_change_time) + retention_microseconds
     _update_tenant(transaction, tenant, deleted=transaction.time, purge_after=purge_after)
     transaction.add_audit_entry(tenant_id, "", "delete", data_sources=tenant.counts.size)
-    return Deletion(find_live_holdings(transaction.connection, tenant.number), purge_after)
+    holdings = find_live_holdings(transaction.connection, tenant.number)
+    warning = describe_deletion_risk(tenant_id, [holding.environment for holding in holdings]) if holdings else None
+    return Deletion(holdings, purge_after, warning)
+
+
+def describe_deletion_risk(tenant_id: str, environment_ids: Collection[int]) -> str:
+    """Return a warning about the deployments of a deleted tenant's environments (F8)."""
+    tenant = shlex.quote(tenant_id)
+    environments = f"environment{'s' if len(environment_ids) > 1 else ''} {format_names(map(str, environment_ids))}"
+    return (
+        f"tenant {tenant_id!r} is marked for deletion, so Fuel deployments of {environments} will fail if the tenant's"
+        " data sources have overrides or the Hiera backend is enabled. To keep deploying, run"
+        f" `configdb-sync tenant recover {tenant}`, and then `configdb-sync tenant move {tenant} SUCCESSOR` before you"
+        " delete the tenant again"
+    )
+
+
+def list_deleted_owners(connection: Connection) -> list[tuple[int, str]]:
+    """Return an ``(environment ID, tenant ID)`` pair for each environment of each tenant marked for deletion."""
+    statement = (
+        sa.select(HOLDINGS.c.environment, TENANTS.c.id)
+        .join_from(HOLDINGS, TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
+        .where(IS_LIVE, TENANTS.c.deleted.is_not(None))
+        .order_by(HOLDINGS.c.environment, TENANTS.c.id)
+    )
+    return [(row.environment, row.id) for row in connection.execute(statement)]
 
 
 def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[EnvironmentHolding]:

@@ -2,25 +2,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec.structs import asdict
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.model import Finding
+from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render.single_file import render_single_file
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
+from configdb_sync.tenants.lifecycle import describe_deletion_risk
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
 from configdb_sync.tenants.registry import Registry
 
 _NO_LIMIT = 1_000_000
 """A page size that effectively disables pagination, because an exported file must contain complete lists."""
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    """A reason why an environment's deployments fail or can fail. ``has_failed`` is true if a stage has failed."""
+
+    environment: int
+    description: str
+    has_failed: bool
 
 
 @dataclass(frozen=True)
@@ -37,6 +50,8 @@ class StatusExport:
     """The pending, synced and deployed key counts by environment ID. Environments without such keys are omitted."""
     findings: Sequence[Finding] = ()
     """The open findings of the environments."""
+    obstacles: Sequence[Obstacle] = ()
+    """The reasons why deployments fail, including those of environments that have no status."""
 
     @property
     def summaries(self) -> list[EnvironmentSummary]:
@@ -49,7 +64,7 @@ class StatusExport:
     @property
     def exit_code(self) -> ExitCode:
         """``PARTIAL`` if an environment failed, ``DRIFT`` if there are findings or pending keys, otherwise ``OK``."""
-        if any(map(_has_failed, self.environments)):
+        if any(map(_has_failed, self.environments)) or any(obstacle.has_failed for obstacle in self.obstacles):
             return ExitCode.PARTIAL
         has_findings = any(environment.finding_count for environment in self.environments)
         return ExitCode.DRIFT if has_findings or any(keys.pending for keys in self.progress.values()) else ExitCode.OK
@@ -58,6 +73,23 @@ class StatusExport:
 def _has_failed(environment: EnvironmentStatus) -> bool:
     has_error = environment.status == "ERROR" or bool(environment.nodes.failed)
     return environment.status != "DELETED" and (environment.has_failed_run or has_error)
+
+
+def _iter_obstacles(registry: Registry, run_store: RunStore) -> Iterator[Obstacle]:
+    """Yield the owners that are marked for deletion, and the errors that stopped the latest stages (F8)."""
+    failed_stages = {
+        run.environment: run
+        for environment_id in run_store.list_environments()
+        for run in run_store.list_recent(environment_id, limit=1)
+        if run.stage and run.exit
+    }
+    for environment_id, tenant_id in registry.list_deleted_owners():
+        description = describe_deletion_risk(tenant_id, [environment_id])
+        yield Obstacle(environment_id, description, environment_id in failed_stages)
+    for environment_id, run in failed_stages.items():
+        if error := (run_store.get_report(run.id) or {}).get("json", {}).get("fatal_error"):
+            cause = ConfigDBSyncError(error["message"], error["hint"])
+            yield Obstacle(environment_id, shorten_message(f"the {run.stage} stage failed: {cause}"), has_failed=True)
 
 
 def build_export(
@@ -76,14 +108,23 @@ def build_export(
         registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), clock=history.clock, always_wait=True
     )
     environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
+    deleted_ids = FindingStore(registry.database, history.clock).list_deleted()
+    obstacles = [
+        obstacle
+        for obstacle in _iter_obstacles(registry, RunStore(registry.database, history.clock))
+        if environment_id in {None, obstacle.environment} and obstacle.environment not in deleted_ids
+    ]
     if environment_id is not None:
         environments = [environment for environment in environments if environment.environment == environment_id]
         if not environments:
             raise SettingsError(
                 f"environment {environment_id} has no status",
-                hint="the environment was never synced, its records were deleted, or its tenant is marked for"
-                " deletion; run `configdb-sync status` to list the other environments",
+                hint="; ".join(obstacle.description for obstacle in obstacles)
+                or "the environment was never synced, or its records were deleted;"
+                " run `configdb-sync status` to list the other environments",
             )
     return StatusExport(
-        environments, render_single_file(reader, environments, history.clock.now()) if with_html else None
+        environments,
+        render_single_file(reader, environments, history.clock.now()) if with_html else None,
+        obstacles=obstacles,
     )

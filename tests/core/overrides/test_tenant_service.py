@@ -239,3 +239,27 @@ def test_put_warns_about_literal_keys_in_headers_of_limited_size(api: Api) -> No
     reply = api.put(NODE, json={f"{name}{number}": 1 for number in range(10)})
     assert (reply.status, "injected" in reply.headers) == (204, False)
     assert reply.headers["x-configdb-warning"].endswith("and 7 more")
+
+
+@sqlite_only
+def test_deleting_an_owner_warns_and_the_way_out_works(cloud: Cloud, api: Api) -> None:
+    """F8, T5: the API, the command and ``status`` give the same warning."""
+    cloud.cli("override", "set", "workers=4", "--all", "--sync")
+    response = api("DELETE", "/v1.0/admin")
+    warning = response.headers["x-configdb-warning"]
+    assert response.status == 204
+    assert "tenant recover admin" in warning
+    assert cloud.cli("sync", "--stage", "pre").code == 3
+    problem, _, _ = warning.partition(". ")
+    status = cloud.command_line("status", "--exit-code")
+    assert status.code == 3
+    assert problem in status.err
+    assert problem in cloud.cli("status", "--env", ENVIRONMENT_ID).err
+    cloud.cli("tenant", "recover", "admin")
+    assert problem in cloud.cli("tenant", "delete", "admin").err
+
+    for command in ("recover admin", "create other", "move admin other", "delete admin"):
+        result = cloud.cli("tenant", *command.split())
+        assert (result.code, "Warning" in result.err) == (0, False)
+    assert cloud.cli("sync", "--stage", "pre").code == 0
+    assert "deletion" not in cloud.cli("status").err
