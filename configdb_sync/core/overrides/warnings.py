@@ -39,7 +39,7 @@ from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverr
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value
 from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
-from configdb_sync.core.overrides.tracking.states import State
+from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
 
 CHANGED_LIST_HINT = (
     "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
@@ -193,6 +193,20 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
         messages += [f"{subject} by {item}" for items in find_hidden_results(rendering, key).values() for item in items]
         if messages and compute_state(rendering, override).has_effect:
             yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message) for message in messages)
+
+
+def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]:
+    """Yield a warning for each overridden key that was synced to a file that is no longer a data source (U7).
+
+    This serves rollout plans, which use only stored data. A sync reads the file, and reports ``UndeclaredFileError``.
+    """
+    for entry in sorted(data.ledger.synced):
+        if entry.data_source not in data.values and entry.digest == NOT_WRITTEN:
+            message = (
+                f"{format_key(entry.key)} cannot be deployed until you add {entry.data_source!r}, which contains an"
+                " override of this key, to the data_sources setting again"
+            )
+            yield OverrideWarning(WarningKind.BLOCKED, entry.key, message, data_source=entry.data_source)
 
 
 def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:

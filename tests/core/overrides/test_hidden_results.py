@@ -101,12 +101,20 @@ def test_commands_agree_about_a_plugin_file_that_appears_on_one_of_two_equal_nod
 
     def run(command: str) -> str:
         result = cloud.cli(*command.split())
-        return result.out + result.err
+        return " ".join((result.out + result.err).split())
 
     set_rule = f"override set {INPUT}=new --all"
     assert "shadowed" not in run(f"{set_rule} --sync")
     cloud.rewrite(2, "plugins/odl", neutron_config=NEUTRON)
-    for command in ("plan", "sync --stage main", "sync", "override list --details", set_rule, "watch"):
+    for command in (
+        "plan",
+        "sync --stage main",
+        "sync",
+        "override list --details",
+        set_rule,
+        "watch",
+        "deploy --dry-run",
+    ):
         assert f"override {RESULT} as well" in run(command), command
     (status,) = cloud.env.overrides.list()
     assert [state.state for state in status.nodes.values()] == ["synced", "shadowed"]

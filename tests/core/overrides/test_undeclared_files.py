@@ -65,6 +65,7 @@ def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
         assert "add 'site' to the data_sources setting" in result.out, command
         assert (result.code == 0) == ("--stage" in command)
     assert "pending" in cloud.cli("override", "list").out
+    assert "until you add 'site'" in cloud.cli("deploy", "--dry-run").out
 
     cloud.path(1, "site").unlink()
     cloud.sync()

@@ -44,7 +44,12 @@ from configdb_sync.core.overrides.tracking.states import (
 )
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker, predict_sync
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.overrides.warnings import find_gap_warnings, find_literal_key_warnings, find_state_warnings
+from configdb_sync.core.overrides.warnings import (
+    find_gap_warnings,
+    find_literal_key_warnings,
+    find_state_warnings,
+    find_undeclared_source_warnings,
+)
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.fuel.nailgun.client import NailgunClient
 
@@ -122,6 +127,7 @@ class ChangeFinder:
             )
             warnings = (
                 *find_state_warnings(rendering),
+                *find_undeclared_source_warnings(rendering.data),
                 *dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw])),
                 *find_literal_key_warnings(rendering.data.raw),
             )
