@@ -166,6 +166,9 @@ def _restore_original(
             return document
     if file_text is None:
         return current
+    restored_text = _restore_repeated_keys(file_text, original_texts)
+    if restored_text is not file_text and (document := _parse_or_none(reader, restored_text.render())) is not None:
+        current, file_text = document, restored_text
     texts_by_key = {
         key: original_texts[key].text
         for key, text in file_text.get_texts_by_key().items()
@@ -185,6 +188,25 @@ def _restore_original(
         if candidate is not None:
             original, valid_texts = candidate, {**valid_texts, key: text}
     return original or current
+
+
+def _restore_repeated_keys(file_text: FileText, original_texts: Mapping[str, OriginalText]) -> FileText:
+    """Restore the rewritten keys that another program has defined again further down, as ``file_line`` does.
+
+    Ruby ignores the earlier definition, but the override's value, which may be a secret, must not remain there.
+    """
+    for key, saved in original_texts.items():
+        indexes = file_text.find_section_indexes(key)
+        if len(indexes) < 2:
+            continue
+        index = next(
+            (index for index in reversed(indexes) if saved.is_replaced_by(file_text.sections[index].text)), None
+        )
+        if index is not None and index != indexes[-1]:
+            file_text = (
+                file_text.replace_sections({index: saved.text}) if saved.text else file_text.remove_section(index)
+            )
+    return file_text
 
 
 def _restore_edited_keys(

@@ -33,6 +33,18 @@ def test_each_line_is_restored_beside_the_edit_of_another_tool(master: Master) -
     assert path.read_text() == "net:\n  mtu: 0x10\n  provider:  'lnx'\n  debug: no  # quiet\n"
 
 
+@pytest.mark.parametrize("key", ["use_syslog", "added"])
+def test_override_does_not_remain_above_an_appended_line(master: Master, key: str) -> None:
+    master.sync_override("globals", {key: "ours"})
+    path = master.get_path("globals")
+    path.write_text(f"{path.read_text()}{key}: true\n")
+    master.sync()
+    assert master.read("globals")[key] == "ours"
+    master.set_overrides("globals", {})
+    master.sync()
+    assert "ours" not in path.read_text()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("is_edit_synced", [False, True])
 def test_plugin_can_edit_the_overridden_block_of_a_recorded_node(
