@@ -254,6 +254,7 @@ def test_deleting_an_owner_warns_and_the_way_out_works(cloud: Cloud, api: Api) -
     status = cloud.command_line("status", "--exit-code")
     assert status.code == 3
     assert problem in status.err
+    assert "tenant recover admin" in " ".join(cloud.cli("doctor").out.split())
     assert problem in cloud.cli("status", "--env", ENVIRONMENT_ID).err
     cloud.cli("tenant", "recover", "admin")
     assert problem in cloud.cli("tenant", "delete", "admin").err
