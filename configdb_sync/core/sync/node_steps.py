@@ -92,7 +92,8 @@ def _plan_documents(node: OpenNode) -> NodeWork:
         if error.file and error.data_source not in decisions and is_affected_by_overrides(node, error, rendering):
             plan.failed_override_files.append(error.file)
     if node.supports_writes:
-        plan.problems += find_undeclared_overrides(node, paths)
+        with node.optional_steps.guard(Step.FINDINGS):
+            plan.problems += find_undeclared_overrides(node, paths)
     return NodeWork(plan.build(), node, decisions, rule_set, rendering)
 
 

@@ -27,10 +27,15 @@ OPTIONAL_FUNCTIONS = {
         "core.sync.write.apply.list_pending_keys",
         "core.overrides.tracking.tracker.DeploymentTracker.summarize",
     ],
-    Step.FINGERPRINTS: ["core.sync.write.apply.digest_node_files", "core.sync.run.encode_fingerprint"],
+    Step.FINGERPRINTS: [
+        "core.sync.write.apply.digest_node_files",
+        "core.sync.run.encode_fingerprint",
+        "core.sync.read.node._find_fingerprint",
+    ],
     Step.WARNINGS: [
         "core.sync.node_steps.find_override_warnings",
         "core.sync.decide.plan_notes._iter_document_notes",
+        "core.sync.decide.rendered_rules.find_changed_lists",
         "api.wiring.runs.warn_about_other_tenant",
     ],
     Step.REPORT: [
@@ -49,7 +54,12 @@ OPTIONAL_FUNCTIONS = {
         "infrastructure.store.runs.RunJournal.finish",
     ],
     Step.STATUS: ["tenants.task.TaskOwners._store_statuses"],
-    Step.FINDINGS: ["core.sync.run.find_missing_ids", "api.wiring.runs.record_sync", "api.wiring.runs.check_stages"],
+    Step.FINDINGS: [
+        "core.sync.run.find_missing_ids",
+        "api.wiring.runs.record_sync",
+        "api.wiring.runs.check_stages",
+        "core.sync.node_steps.find_undeclared_overrides",
+    ],
     Step.NOTIFICATIONS: ["api.wiring.stage_notifications.announce_unverified_changes"],
     Step.LINK: ["api.wiring.runs.update_link"],
 }

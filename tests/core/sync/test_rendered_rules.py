@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from configdb_sync.core.sync.decide.rendered_rules import add_stale_values_to_ledger
+from configdb_sync.core.sync.decide.rendered_rules import add_copies_to_ledger
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_data, build_rule
 from tests.core.sync.master import Master
@@ -19,11 +19,11 @@ def test_new_password_that_a_raw_override_holds_back_is_noted(master: Master) ->
 
 def test_override_that_fuel_has_copied_to_globals_is_noted() -> None:
     records = {"astute": Record("", (), {"debug": OverriddenKey(False, (True,))})}
-    ledger = add_stale_values_to_ledger(DEBUG_ONLY_IN_GLOBALS, {"globals": {"debug": False}}, records, [])
+    ledger = add_copies_to_ledger(DEBUG_ONLY_IN_GLOBALS, {"globals": {"debug": False}}, records, [])
     assert [(copy.key, copy.input_source) for copy in ledger.copied] == [(("debug",), "astute")]
 
 
 def test_value_in_globals_that_only_a_rule_still_holds_is_noted() -> None:
     rules = [build_rule("debug", True)]
-    ledger = add_stale_values_to_ledger(DEBUG_ONLY_IN_GLOBALS, {"astute": {"debug": True}}, {}, rules)
+    ledger = add_copies_to_ledger(DEBUG_ONLY_IN_GLOBALS, {"astute": {"debug": True}}, {}, rules)
     assert [(copy.key, copy.input_source) for copy in ledger.copied] == [(("debug",), "astute")]

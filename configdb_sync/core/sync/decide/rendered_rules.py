@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import SUFFIX
 from configdb_sync.basics.hiera.layers import LayerBuilder
@@ -74,7 +75,9 @@ def render_rules(
         for name, node_values in documents.items()
         if node_values.digest != remote.get_values_digest(name)
     }
-    ledger = add_stale_values_to_ledger(data, replaced_values, records, active_rules)
+    with node.optional_steps.guard(Step.WARNINGS):
+        data = replace(data, ledger=_add_hidden_values_to_ledger(data, replaced_values, active_rules))
+    ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
     return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
 
 
@@ -136,19 +139,8 @@ def follow_plugin_copies(
     return render(data, rule_set, node.context.rules.now), corrected
 
 
-def add_stale_values_to_ledger(
-    data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Collection[Rule]
-) -> Ledger:
-    """Return the node's ledger (its override metadata), updated to list the values made stale by overrides.
-
-    A value can be stale in two ways. A raw override, or a rule that sets a list, may hide a newer value from Fuel.
-    Alternatively, Fuel may have copied an overridden value to ``globals.yaml``.
-
-    Args:
-        stored_values: The current ConfigDB values of the data sources that are about to be uploaded.
-        records: The node's sync records, by data source.
-        rules: The active rules for the node.
-    """
+def _add_hidden_values_to_ledger(data: NodeData, stored_values: Documents, rules: Collection[Rule]) -> Ledger:
+    """Return the node's ledger with the newer values from Fuel that a raw override, or a rule for a list, hides."""
     held_back: set[HeldBackValue] = set()
     for override in data.raw:
         data_source = override.address.data_source
@@ -156,11 +148,24 @@ def add_stale_values_to_ledger(
             held_back.update(
                 find_held_back_values(data, override, stored_values.get(data_source, data.values[data_source]))
             )
+    lists = frozenset(entry for rule in rules for entry in find_changed_lists(data, rule, stored_values))
+    return replace(data.ledger, held_back=frozenset(held_back), changed_lists=lists)
+
+
+def add_copies_to_ledger(
+    data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Collection[Rule]
+) -> Ledger:
+    """Return the node's ledger with the overridden values that Fuel has copied to ``globals.yaml``.
+
+    Args:
+        stored_values: The current ConfigDB values of the data sources that are about to be uploaded.
+        records: The node's sync records, by data source.
+        rules: The active rules for the node.
+    """
     copies = {copy for copy in data.ledger.copied if is_still_in_globals(copy, data.values)}
     copies.update(_find_copies_of_written_values(data, stored_values, records))
     copies.update(_find_copies_of_repeated_values(data, stored_values, rules))
-    lists = frozenset(entry for rule in rules for entry in find_changed_lists(data, rule, stored_values))
-    return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies), changed_lists=lists)
+    return replace(data.ledger, copied=frozenset(copies))
 
 
 def _find_copies_of_written_values(

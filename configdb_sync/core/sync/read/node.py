@@ -8,7 +8,7 @@ from functools import partial
 from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.basics.common.optional_steps import OptionalSteps
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import NodeMap, map_data_sources_to_files
@@ -166,14 +166,15 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
     """
     node_id, identifier = snapshot.node_id, NodeIdentifier(context.run)
     snapshot = context.run.source.prepare_snapshot(snapshot, context)
-    fingerprint = _find_fingerprint(context, node_id)
-    files_digest = None if fingerprint is None else digest_node_files(context, snapshot)
     remote = None
-    if fingerprint is not None and files_digest is not None:
-        remote = context.open_remote_node(fingerprint.node.levels)
-        are_owners_active = context.remote.are_owners_active(fingerprint.required_sources)
-        if are_owners_active and remote.compute_fingerprint_state(files_digest) == fingerprint.state:
-            return _plan_unchanged_node(context, node_id, fingerprint)
+    with context.run.optional_steps.guard(Step.FINGERPRINTS):
+        fingerprint = _find_fingerprint(context, node_id)
+        files_digest = None if fingerprint is None else digest_node_files(context, snapshot)
+        if fingerprint is not None and files_digest is not None:
+            remote = context.open_remote_node(fingerprint.node.levels)
+            are_owners_active = context.remote.are_owners_active(fingerprint.required_sources)
+            if are_owners_active and remote.compute_fingerprint_state(files_digest) == fingerprint.state:
+                return _plan_unchanged_node(context, node_id, fingerprint)
 
     # Include unreadable files. Treating them as missing would delete their values from ConfigDB.
     paths = {*snapshot.files, *(path for path in snapshot.errors if not path.endswith("/"))}
