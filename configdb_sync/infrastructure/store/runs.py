@@ -443,14 +443,12 @@ class RunStore:
         )
         return {row.node: datetime.fromtimestamp(row.started, UTC) for row in self._fetch_rows(query)}
 
-    def get_last_sync_numbers(
-        self, environment_id: int, source: str, outcomes: Collection[str] = (DONE,)
-    ) -> dict[str, int]:
-        """Return the number of each node's last run from a source location that had one of the ``outcomes``."""
+    def get_last_sync_numbers(self, environment_id: int, source: str) -> dict[str, int]:
+        """Return the number of each node's last successful run from a source location, by node ID."""
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
             .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
-            .where(RUNS.c.environment == environment_id, RUNS.c.source == source, RUN_NODES.c.outcome.in_(outcomes))
+            .where(RUNS.c.environment == environment_id, RUNS.c.source == source, RUN_NODES.c.outcome == DONE)
             .group_by(RUN_NODES.c.node)
         )
         return {row.node: row.number for row in self._fetch_rows(query)}

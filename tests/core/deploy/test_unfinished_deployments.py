@@ -100,18 +100,27 @@ def test_files_of_an_unfinished_deployment_are_not_edits(
     assert list_edits(fuel) == {("1", "globals")}
 
 
-@pytest.mark.parametrize(("task", "source"), [("globals", "globals"), ("main", "astute"), ("post", PLUGIN)])
+@pytest.mark.parametrize(("task", "source"), [("globals", "globals"), ("main", "astute")])
 def test_edit_after_a_stop_is_reported(fuel: FuelCloud, task: str, source: str) -> None:
     stop_at(fuel, task)
     edit(fuel, 2, source)
     assert list_edits(fuel) == {("2", source)}
 
 
-def test_edit_does_not_let_a_restore_revert_the_new_globals(fuel: FuelCloud) -> None:
-    stop_at(fuel, "main")
-    edit(fuel, 2, "globals")
+@pytest.mark.parametrize("release", ["9.0.1", "9.2"])
+@pytest.mark.parametrize(("stage", "source"), [("main", "globals"), ("post", PLUGIN)])
+def test_edit_of_a_new_file_from_a_task_is_reported_but_not_undone(fuel: FuelCloud, stage: str, source: str) -> None:
+    fuel.cloud.write(2, PLUGIN, {"mode": "old"})
+    fuel.cloud.sync(stage=Stage.POST)
+    stop_at(fuel, stage)
+    edit(fuel, 2, source)
+    assert list_edits(fuel) == {("2", source)}
+    files = snapshot_contents(fuel.cloud.root)
+    for _ in range(2):
+        assert fuel.env.sync(node_changes="undo").exit_code == ExitCode.PARTIAL
+    fuel.cloud.sync()
     fuel.cloud.sync(node_changes="undo")
-    assert fuel.cloud.read(2, "globals")["neutron_config"] == {"mtu": 9000}
+    assert snapshot_contents(fuel.cloud.root) == files
 
 
 def test_edit_during_the_deployment_of_another_node_is_reported(fuel: FuelCloud) -> None:
@@ -120,10 +129,15 @@ def test_edit_during_the_deployment_of_another_node_is_reported(fuel: FuelCloud)
     assert list_edits(fuel) == {("2", "astute")}
 
 
-def test_line_that_a_task_changes_next_to_an_override_is_not_an_edit(fuel: FuelCloud) -> None:
+@pytest.mark.parametrize("release", ["9.0.1", "9.2"])
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_line_that_a_task_changes_next_to_an_override_is_not_an_edit(fuel: FuelCloud, is_stopped: bool) -> None:
     fuel.env.overrides.set("nova.port", 2, all_nodes=True)
     set_writing_task(fuel, "logging", "astute", partial(fuel.cloud.edit, source="astute", old="ntp: a", new="ntp: b"))
-    fuel.engine.deploy_changes(force=True)
+    if is_stopped:
+        stop_at(fuel, "post")
+    else:
+        fuel.engine.deploy_changes(force=True)
     fuel.cloud.sync(node_changes="undo")
     assert fuel.cloud.read_key("external_ntp") == ["b", "b"]
     assert "edit" not in fuel.cloud.cli("status").err

@@ -17,6 +17,7 @@ from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.sync.attribute.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf, iter_overridden_leaves, replace_leaves
 from configdb_sync.core.sync.options import Accept
+from configdb_sync.core.sync.read.deployment_history import Writer
 from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.store.records import Record
 
@@ -29,8 +30,8 @@ class SourceDocument:
         is_new_node: Whether the node's data has never been uploaded.
         has_node_records: Whether sync records exist for the node's files. An upload from Nailgun does not create any.
         is_deploying: Whether Nailgun is deploying the node. Also true if Nailgun is not configured.
-        is_changed_by_task: Whether the deployment history shows that a task changed the file since the last sync. It is
-            determined only if the running stage does not explain the change.
+        writer: Who changed the file since the last sync, according to the deployment history. None if the file is
+            unchanged, or if the running stage explains the change.
         unrecorded_keys: The keys that are listed in the file's marker comment but missing from the sync records.
         ambiguous_leaves: The keys that the marker comment lists as overridden, but whose values match neither a
             reliable sync record nor an existing override.
@@ -44,7 +45,7 @@ class SourceDocument:
     is_new_node: bool = False
     has_node_records: bool = True
     is_deploying: bool = True
-    is_changed_by_task: bool = False
+    writer: Writer | None = None
     evidence: Evidence = field(default_factory=Evidence, repr=False)
     unrecorded_keys: tuple[KeyPath, ...] = field(default=(), repr=False)
     ambiguous_leaves: tuple[KeyPath, ...] = field(default=(), repr=False)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document, is_json_equal
+from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.derived_values import GLOBALS
@@ -31,6 +32,7 @@ from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.deployment_history import Writer
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import AmbiguousError
 
@@ -136,18 +138,22 @@ def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str
         source.evidence, is_rewritten=source.is_rewritten, added_keys=source.marker.added, is_regenerated=is_regenerated
     )
     source = replace(source, evidence=evidence)
-    return replace(source, is_changed_by_task=True) if _is_changed_by_task(node, source) else source
+    writer = _find_writer(node, source)
+    return source if writer is None else replace(source, writer=writer)
 
 
-def _is_changed_by_task(node: OpenNode, source: SourceDocument) -> bool:
+def _find_writer(node: OpenNode, source: SourceDocument) -> Writer | None:
     """Look up a changed file in the deployment history, unless the running stage already explains the change."""
     deployments = node.context.run.deployments
     if deployments is None or not node.supports_writes or source.path in node.broken_files:
-        return False
+        return None
     is_unchanged = source.matches_record or (source.file is None and source.record is None)
     if is_unchanged or source.is_new_node or is_written_by_deployment(source, node.options.stage):
-        return False
-    return deployments.has_written(node.id, source.data_source, source.file, is_rewritten=source.is_rewritten)
+        return None
+    writer = Writer.TASK_AND_PERSON  # If the lookup fails, the change is reported but cannot be undone.
+    with node.optional_steps.guard(Step.FINDINGS):
+        writer = deployments.find_writer(node.id, source.data_source, source.file, is_rewritten=source.is_rewritten)
+    return writer  # noqa: RET504  # The context manager may suppress an exception.
 
 
 def derive_file_values(

@@ -41,6 +41,7 @@ from configdb_sync.core.sync.attribute.plugin_copies import is_operator_file
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.deployment_history import Writer
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.infrastructure.store.records import Record
 
@@ -81,8 +82,8 @@ def handle_node_changes(
     if record is None and not source.has_node_records and options.node_changes is ChangeHandling.UPLOAD:
         # An upload from Nailgun includes only the base files, so a file that ConfigDB lacks is not necessarily new.
         return node_values, ()
-    if is_changed and record is not None and is_changed_externally(stored_digest, node_values.digest, record):
-        return _handle_change_on_both_sides(source, node_values, options)
+    if is_changed and (cause := _explain_missing_baseline(source, node_values, stored_digest)):
+        return _handle_irreversible_change(source, node_values, options, cause)
 
     baseline = _Baseline(node_values.values, stored_digest, source.uploaded_digest)
     if is_changed:
@@ -176,15 +177,23 @@ def _handle_unrecorded_values(
     return node_values, (f"{source.path}: {cause}. The stored data is overwritten with the node's values",)
 
 
-def _handle_change_on_both_sides(
-    source: SourceDocument, node_values: NodeValues, options: RunOptions
+def _explain_missing_baseline(source: SourceDocument, node_values: NodeValues, stored_digest: str) -> str | None:
+    """Return why ConfigDB may lack the version of a file from before an edit, or None if it has that version."""
+    if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
+        # An upload from Nailgun may contain values that are not deployed yet, so they must not be written to the file.
+        return "ConfigDB's copy was overwritten with data from Nailgun or another tool"
+    if source.writer is Writer.TASK_AND_PERSON:
+        return "an unfinished deployment may have made some of the changes"
+    return None
+
+
+def _handle_irreversible_change(
+    source: SourceDocument, node_values: NodeValues, options: RunOptions, cause: str
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Handle a file whose values have changed both on the node and in ConfigDB, by uploading the node's values.
+    """Handle an edit that cannot be undone because of ``cause``, by uploading the node's values.
 
     Raises ``AmbiguousError`` if this sync is not allowed to upload changes.
     """
-    # An upload from Nailgun may contain values that are not deployed yet, so they must not be written to the file.
-    cause = "ConfigDB's copy was overwritten with data from Nailgun or another tool"
     if options.node_changes is not ChangeHandling.UPLOAD:
         raise AmbiguousError(
             f"the file was changed on the node, and {cause}; the file was left unchanged",
@@ -304,7 +313,7 @@ def _discard_edits_of_equal_overrides(
 
 def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
     """Return whether a file was written by a Fuel deployment, rather than edited manually."""
-    return source.is_changed_by_task or _is_expected_by_stage(source, stage)
+    return source.writer is Writer.TASK or _is_expected_by_stage(source, stage)
 
 
 def _is_expected_by_stage(source: SourceDocument, stage: Stage | None) -> bool:

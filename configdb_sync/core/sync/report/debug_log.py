@@ -17,6 +17,7 @@ from configdb_sync.core.sync.node_log import LOG, log_step
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.deployment_history import Writer
 from configdb_sync.core.sync.read.node import OpenNode
 
 _ORIGIN_TEXTS = {
@@ -82,7 +83,7 @@ def _describe_author(node_values: NodeValues, remote: RemoteNode, options: RunOp
         author = "its override marker lists overrides that are missing from the sync records"
     elif source.is_new_node:
         author = "its values are attributed to Fuel, because this is the node's first sync"
-    elif source.is_changed_by_task:
+    elif source.writer is Writer.TASK:
         author = "its values are attributed to Fuel, because the file changed during a deployment"
     elif is_written_by_deployment(source, options.stage):
         author = "its values are attributed to Fuel, because an earlier deployment step writes this file"
