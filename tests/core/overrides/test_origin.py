@@ -439,14 +439,31 @@ def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Clo
         cloud.sync(stage=stage)
     cloud.edit(2, "globals", "debug: false", "debug: true")
     result = cloud.cli("node", "restore", "--yes")
+    assert result.code == ExitCode.OK
+    assert cloud.read_effective(2, "globals")["nova_db_password"] == "rotated"
+    # Without Nailgun's times or a sync in between, the edit cannot be told from the changes of the `globals` task.
+    original = cloud.read_original(2, "globals")
+    expected = original if stages else original.replace(b"debug: false", b"debug: true")
+    assert cloud.path(2, "globals").read_bytes() == expected
+
+
+@pytest.mark.parametrize("is_synced", [False, True])
+def test_restore_never_puts_back_a_password_that_an_unnoticed_task_replaced(cloud: Cloud, is_synced: bool) -> None:
+    write_derived_globals(cloud, "old")
+    cloud.sync()
+    cloud.rewrite(2, nova={"db_password": "rotated", "port": 1})
+    cloud.sync(stage=Stage.PRE)
+    cloud.sync()
+    write_derived_globals(cloud, "rotated", threads=2)
+    if is_synced:
+        cloud.sync()
+    cloud.edit(2, "globals", "debug: false", "debug: true")
+    result = cloud.cli("node", "restore", "--yes")
     assert cloud.read(2, "globals")["debug"] is False
     assert "old" not in cloud.path(2, "globals").read_text()
-    assert result.code == (ExitCode.OK if Stage.MAIN in stages else ExitCode.PARTIAL)
-    assert cloud.read_effective(2, "globals")["nova_db_password"] == ("rotated" if stages else "old")
-    if Stage.MAIN in stages:
-        assert cloud.path(2, "globals").read_bytes() == cloud.read_original(2, "globals")
-    else:
-        assert "Fuel itself may have changed them: nova_db_password, sql_connection" in result.out
+    assert result.code == ExitCode.PARTIAL
+    assert cloud.read_effective(2, "globals")["nova_db_password"] == ("rotated" if is_synced else "old")
+    assert "Fuel itself may have changed them: nova_db_password, sql_connection" in result.out
 
 
 @pytest.mark.parametrize("stages", [[], [None], [Stage.PRE]])

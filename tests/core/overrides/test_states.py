@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -13,7 +14,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
-from configdb_sync.errors import NodeFileError
+from configdb_sync.errors import ConfigDBSyncError, NodeFileError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from tests.core.overrides.outputs import Outputs
 from tests.support.cloud import Cloud
@@ -125,8 +126,7 @@ def test_metrics_count_a_key_whose_sync_was_killed_before_it_was_tracked(cloud: 
     cloud.env.overrides.unset("workers", node=1)
     cloud.sync()
     cloud.env.overrides.set("workers", 8, node=1)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(SyncTracker, "record", lambda *_: None)
+    with mock.patch.object(SyncTracker, "record", side_effect=ConfigDBSyncError("not stored")):
         cloud.sync()
     assert list_states(cloud) == ["1 workers synced"]
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from unittest import mock
 
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
+from configdb_sync.errors import ConfigDBSyncError
 from tests.support.cloud import Cloud
 from tests.support.overview import assert_overview_is_sum_of_nodes
 
@@ -41,8 +43,7 @@ def test_own_commands_keep_the_counts_current(cloud: Cloud) -> None:
 
 def sync_without_tracking(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 8, node=2)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(SyncTracker, "record", lambda *_: None)
+    with mock.patch.object(SyncTracker, "record", side_effect=ConfigDBSyncError("not stored")):
         cloud.sync()
 
 
