@@ -11,6 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from werkzeug.wrappers import Response
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.optional_steps import STRICT_VARIABLE
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
@@ -246,11 +247,16 @@ def test_deployment_from_before_a_restored_backup_does_not_count_if_fuel_has_run
 
 
 @pytest.mark.slow
-def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tracking_never_fails_a_sync(
+    fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch, internal_errors: list[str]
+) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(DeploymentTracker, "record_sync", None)
+        patch.delenv(STRICT_VARIABLE)
         set_and_sync(fuel)
         fuel.cloud.sync()
+    assert internal_errors
+    internal_errors.clear()
     fuel.cloud.sync()
     assert list_progress(fuel) == [WAITING]
 
