@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel, update_status_after_removals
+from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes
@@ -149,8 +149,7 @@ class EnvironmentNodes:
             findings = FindingStore(database, self.session.clock)
             removed_ids = RemovedNodeStore(database, self.environment_id).load()
             removed_ids |= cleaner.select_forgotten_ids(result, names)
-            with update_status_after_removals(self.session, database, self.environment_id):
-                record_removed_nodes(findings, self.environment_id, removed_ids)
+            record_removed_nodes(findings, self.environment_id, removed_ids)
             is_complete = not names and len(result.forgotten_ids or ()) == len(result.nodes)
             if result.is_environment_gone and is_complete and is_deleted_in_fuel(self.session, self.environment_id):
                 record_deletion(findings, self.environment_id, forget=True)

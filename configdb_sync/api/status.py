@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
@@ -23,6 +24,8 @@ from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.export import StatusExport, build_export
 from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.publisher import read_decision
+from configdb_sync.tenants.status import StatusUpdate
 
 _UNKNOWN_DEPLOYMENTS = DeploymentSummary({}, KeyProgress(None, 0, None), "an internal error occurred")
 
@@ -47,6 +50,11 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             with log_tracking_errors():
                 check_interrupted_batch(session, registry.database, synced_id)
                 check_stages(session, synced_id)
+        # Counting may find pending keys, such as those of an expired rule, so it precedes the status.
+        progress = {
+            synced_id: _count_keys(session, DeploymentTracker(registry.database, synced_id), summary)
+            for synced_id, summary in deployments.items()
+        }
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(registry, history, service_api, environment_id, with_html=with_html)
@@ -55,16 +63,22 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
                 stored_ids = client.list_fuel_environment_ids()
                 return replace(export, unlisted_ids=tuple(sorted(stored_ids - deleted_ids)))
-        progress = {
-            synced_id: _count_keys(session, DeploymentTracker(registry.database, synced_id), summary)
-            for synced_id, summary in deployments.items()
-        }
         return replace(
             export,
             deployments=deployments,
             progress={key: counts for key, counts in progress.items() if counts},
             findings=FindingStore(registry.database, session.clock).list_open(environment_id),
         )
+
+
+def decide_statuses(session: Session, history: StatusHistory, environment_id: int) -> Mapping[str, StatusUpdate]:
+    """Return the status and details of each data source by name, for the ``sync`` driver (S6, S8).
+
+    Only the state database is used. Raises ``StateError`` if it is unavailable.
+    """
+    # A rollout that was killed could not record its own interruption.
+    check_interrupted_batch(session, history.database, environment_id)
+    return read_decision(history, environment_id).sources
 
 
 def _count_keys(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> KeyProgress:

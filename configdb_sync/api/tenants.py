@@ -11,9 +11,11 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError
+from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
 from configdb_sync.tenants.outbox_worker import (
     Outbox,
@@ -76,6 +78,7 @@ class Tenants:
         """
         (path,) = self._build_resource_paths(tenant_id, environment, [] if data_source is None else [data_source])
         with self._open_registry() as registry:
+            self._update_statuses(registry)
             if path.data_source is not None:
                 return build_tenant_data_source(registry.get_data_source(path))
             if path.environment is not None:
@@ -181,6 +184,7 @@ class Tenants:
             items_by_path.update((item.path, item) for item in preview.resources)
 
         with self._open_registry() as registry:
+            self._update_statuses(registry)
             if dry_run:
                 for path in paths:
                     collect_items(registry.preview_move(path, destination))
@@ -275,6 +279,11 @@ class Tenants:
     def _open_registry(self) -> closing[Registry]:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
 
+    def _update_statuses(self, registry: Registry) -> None:
+        """Bring the stored statuses up to date, because a sync that died could not do that (S8)."""
+        for environment_id in RunStore(registry.database, self._session.clock).list_environments():
+            update_status(self._session, environment_id)
+
     def _build_change_info(self) -> ChangeInfo:
         return build_change_info(self._session.clock, self._session.author, _ORIGIN)
 
@@ -307,6 +316,7 @@ class Tenants:
         If ``recoverable`` is true, return only the tenants that are marked for deletion.
         """
         with self._open_registry() as registry:
+            self._update_statuses(registry)
             tenants = registry.list_tenants(None, _NO_LIMIT, recoverable=recoverable).items
         return [build_tenant_info(tenant) for tenant in tenants]
 

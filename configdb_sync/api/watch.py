@@ -12,13 +12,14 @@ from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel, update_status_after_removals
+from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
 from configdb_sync.api.wiring.option_drift_check import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
@@ -109,6 +110,7 @@ class Watcher:
                         check_interrupted_batch(self.session, database, environment_id)
                         check_stages(self.session, environment_id)
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
+                    update_status(self.session, environment_id)
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
         return WatchReport(checks)
@@ -148,8 +150,7 @@ class Watcher:
 
     def _check_and_sync_if_needed(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
         """Check an environment. If ``apply`` is set and changes are pending, sync them and check again."""
-        with update_status_after_removals(self.session, watch.database, environment_id):
-            watch_result = watch.check(environment_id)
+        watch_result = watch.check(environment_id)
         if not (self.apply and watch_result.needs_sync):
             return EnvironmentCheck(watch_result)
         try:

@@ -20,7 +20,13 @@ from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.blocking import FAILURE_HINT
-from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, Finding, FindingKind, describe_drift_choices
+from configdb_sync.operations.findings.model import (
+    DIFFERING_FILE_KINDS,
+    JOURNAL_KINDS,
+    Finding,
+    FindingKind,
+    describe_drift_choices,
+)
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
 
@@ -152,6 +158,8 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
                 f" {FAILURE_HINT}."
             )
             yield add_environment(note, finding.environment)
+        elif finding.kind in JOURNAL_KINDS:
+            yield f"Environment {finding.environment}: node {finding.node}: {finding.text}."
         elif finding.kind in {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED, FindingKind.INTERNAL_ERROR}:
             yield f"Environment {finding.environment}: {finding.text}."
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import shlex
+import textwrap
 from collections.abc import Callable, Sequence
 from datetime import timedelta
 from pathlib import Path
@@ -41,6 +42,7 @@ from configdb_sync.tenants.usage import TenantUsage, UsageReport, summarize_usag
 
 _MAX_RETENTION_DAYS = 36500
 _MAX_LISTED_DATA_SOURCES = 10
+_STATUS_WIDTH = 80
 
 _TENANTS = Table(
     "tenants",
@@ -208,7 +210,10 @@ def show_tenant(
     fields |= {"Created": format_time(details.created_at), "Updated": format_time(details.updated_at)}
     label_width = len("Environment: ")
     for label, value in fields.items():
-        show_message(sanitize_line(f"{label + ':':{label_width}}{value}"), indent=" " * label_width)
+        line, indent = sanitize_line(f"{label + ':':{label_width}}{value}"), " " * label_width
+        # The details can be long, so they are wrapped even if the output is not a terminal.
+        for part in textwrap.wrap(line, _STATUS_WIDTH, subsequent_indent=indent) if label == "Status" else [line]:
+            show_message(part, indent=indent)
     if table_lines:
         click.echo("\n".join(["", *table_lines]))
 

@@ -73,6 +73,7 @@ def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceAp
     If ConfigDB is unavailable, the response has status 203 and omits the data.
     """
     tenant_id, levels = request.resource.tenant, parse_level(level)
+    refresh_status(request)
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
     read_effective = documents.read_effective if request.may_read_secrets else documents.read_masked_effective

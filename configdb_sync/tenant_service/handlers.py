@@ -56,7 +56,7 @@ def build_request_change_info(request: Request[Any]) -> ChangeInfo:
     return ChangeInfo(request.caller.name, origin, request.id, read_microseconds(request.context.clock))
 
 
-def refresh_status(request: Request[Any], fields: str | None) -> bool:
+def refresh_status(request: Request[Any], fields: str | None = None) -> bool:
     """Update the requested resource's status by polling the status drivers (S6).
 
     Polling is skipped if the client's ``fields`` parameter excludes the status. Returns False if the status may be
@@ -175,6 +175,7 @@ def recover_tenant(request: Request[Query]) -> ApiResponse:
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List a tenant's environments."""
     registry, limit = request.context.registry, request.context.limits.select_page_size(request.query.limit)
+    refresh_status(request)
     tenant = registry.get_tenant(request.resource.tenant)
     page = registry.list_holdings(tenant.number, request.query.marker, limit)
     return respond(representations.build_environment_list(tenant.id, page, limit))
@@ -204,6 +205,7 @@ def list_tenant_data_sources(request: Request[ResourcePageQuery]) -> ApiResponse
     if request.query.marker is not None:
         environment, _, name = request.query.marker.partition("/")
         marker = int(environment), name
+    refresh_status(request)
     page = registry.list_tenant_resources(registry.get_tenant(request.resource.tenant).number, marker, limit)
     return respond(representations.build_data_source_list(request.resource, page, limit))
 
@@ -211,6 +213,7 @@ def list_tenant_data_sources(request: Request[ResourcePageQuery]) -> ApiResponse
 def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
     """List a tenant's data sources in one environment."""
     registry, limit = request.context.registry, request.context.limits.select_page_size(request.query.limit)
+    refresh_status(request)
     page = registry.list_resources(registry.locate(request.resource).holding.number, request.query.marker, limit)
     return respond(representations.build_data_source_list(request.resource, page, limit))
 
@@ -255,6 +258,7 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
             # Report every ConfigDB error as an outage. A 404 here does not mean that the requested resource is missing.
             raise UnavailableError("nothing was moved, because ConfigDB is unavailable") from error
     if request.conditions == Preconditions():
+        refresh_status(request)  # The BUILD that a dead sync has left must not block the move.
         context.registry.move(build_request_change_info(request), [request.resource], destination)
     else:
         _move_if_unchanged(request)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from configdb_sync.api.admin.serve import ServiceOptions, read_public_credentials, read_token
 from configdb_sync.api.service import ServiceApi
+from configdb_sync.api.status import decide_statuses
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.session import RetryPolicy
@@ -102,7 +103,8 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
         if options.drivers == "none":
             return None
         names = [name.strip() for name in options.drivers.split(",")]
-        drivers = load_drivers(names, DriverServices(registry.database, client, session.clock))
+        decide = partial(decide_statuses, session, StatusHistory(registry.database, session.clock))
+        drivers = load_drivers(names, DriverServices(registry.database, client, session.clock, decide))
         return DriverChain(registry, drivers, session.clock, options.max_age, on_failure)
 
     def create_status_page(registry: Registry) -> StatusPage:

@@ -24,6 +24,7 @@ from configdb_sync.tenants.rows import (
     Tenant,
     find_holding,
     find_live_holdings,
+    parse_resource,
 )
 from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source
 
@@ -41,12 +42,14 @@ class MoveItem:
     Attributes:
         home: For an environment, whether new data sources are assigned to the current owner. None for a data source.
         revision: For a data source, the revision of its data, if known. None for an environment.
+        is_busy: Whether the item cannot be moved now.
     """
 
     path: ResourcePath
     status: Status | None
     home: bool | None = None
     revision: str | None = None
+    is_busy: bool = False
 
 
 @dataclass(frozen=True)
@@ -127,12 +130,12 @@ def move(
     scope = _resolve_move(connection, path, destination_id)
     if check_preconditions is not None:
         check_preconditions(_build_preview(connection, scope, revisions, max_listed))
-    if scope.counts.build:
+    holdings = _list_affected_holdings(connection, scope)
+    if scope.counts.build and _has_busy_data_source(connection, scope, holdings):
         raise ResourceBusyError(
             f"{path.describe()} cannot be moved while a sync is in progress (status BUILD)",
             hint="try again when the sync has finished",
         )
-    holdings = _list_affected_holdings(connection, scope)
     if scope.resource is None:
         _check_environments_are_idle(holdings)
         _move_holdings(transaction, scope.source, holdings, scope.destination)
@@ -149,10 +152,18 @@ def _list_affected_holdings(connection: Connection, scope: _MoveScope) -> list[E
     return find_live_holdings(connection, scope.source.number) if scope.holding is None else [scope.holding]
 
 
+def _has_busy_data_source(connection: Connection, scope: _MoveScope, holdings: Sequence[EnvironmentHolding]) -> bool:
+    if scope.resource is not None:
+        return scope.resource.is_busy
+    is_moving = RESOURCES.c.holding.in_([holding.number for holding in holdings if holding.counts.build])
+    rows = connection.execute(sa.select(RESOURCES).where(is_moving, RESOURCES.c.status == Status.BUILD)).all()
+    return any(parse_resource(row).is_busy for row in rows)
+
+
 def _check_environments_are_idle(holdings: Sequence[EnvironmentHolding]) -> None:
     """Raise ``ResourceBusyError`` if a status driver reports BUILD for any of the environments."""
     for holding in holdings:
-        if holding.status is Status.BUILD:
+        if holding.is_busy:
             raise ResourceBusyError(
                 f"environment {holding.environment} cannot be moved while it is busy (a status driver reports BUILD)",
                 hint="try again when the tenant API shows a different status for the environment",
@@ -204,7 +215,7 @@ def _list_affected_resources(
     def build_item(resource: Resource) -> MoveItem:
         path, definition_id = ResourcePath(tenant.id, resource.environment, resource.name), resource.definition
         revision = None if definition_id is None else revisions.get(resource.environment, {}).get(definition_id)
-        return MoveItem(path, resource.status, revision=revision)
+        return MoveItem(path, resource.status, revision=revision, is_busy=resource.is_busy)
 
     if scope.resource is not None:
         return [build_item(scope.resource)]
@@ -216,7 +227,8 @@ def _list_affected_resources(
         holdings = [scope.holding]
     items: list[MoveItem] = []
     for holding in holdings:
-        items.append(MoveItem(ResourcePath(tenant.id, holding.environment), holding.status, holding.home))
+        path = ResourcePath(tenant.id, holding.environment)
+        items.append(MoveItem(path, holding.status, holding.home, is_busy=holding.is_busy))
         items += map(build_item, queries.list_resources(connection, holding.number, None, max_listed + 1).items)
         if len(items) > max_listed:
             return None

@@ -6,7 +6,7 @@ New data sources are assigned to the environment's *home tenant*.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
@@ -146,6 +146,8 @@ def set_status(
     updates: Mapping[str, StatusUpdate],
     run_id: str | None = None,
     expected_versions: Mapping[str, int] | None = None,
+    *,
+    decided_names: Collection[str] = (),
 ) -> int:
     """Store the status of data sources, update the status counters, and return the number of changes (S7).
 
@@ -156,6 +158,7 @@ def set_status(
         expected_versions: The version of each data source's row before the status drivers were polled, keyed by name. A
             row that has changed since is skipped, so that a newer status is not overwritten. If this argument is given,
             ``run_id`` is ignored.
+        decided_names: The data sources whose status is the ``sync`` driver's decision, and not another driver's.
     """
     is_in_updates = sa.and_(RESOURCES.c.environment == environment_id, RESOURCES.c.name.in_(list(updates)))
     select_owners = (
@@ -168,72 +171,68 @@ def set_status(
     deltas_by_holding: dict[int, StatusCounts] = defaultdict(StatusCounts)
     changed_holdings: set[int] = set()
     status_changes: list[dict[str, object]] = []
-    run_changes: list[dict[str, object]] = []
+    origin_changes: list[dict[str, object]] = []
     for row in transaction.connection.execute(sa.select(RESOURCES).where(is_in_updates)).all():
         resource = parse_resource(row)
         if expected_versions is not None and expected_versions.get(resource.name) != resource.version:
             continue
         status, full_details = updates[resource.name]
         details = truncate_details(full_details)
-        new_run_id = run_id if expected_versions is None else resource.run
-        if (status, details) == (resource.status, resource.details):
-            if new_run_id != resource.run:
-                run_changes.append({"resource_number": resource.number, "new_run": new_run_id})
-            continue
-        values = {"new_status": status, "new_details": details, "new_run": new_run_id, "time": transaction.time}
-        status_changes.append(
-            {"resource_number": resource.number, **values, "tag_increment": int(status != resource.status)}
+        new_run_id, by_driver = (
+            run_id if expected_versions is None else resource.run,
+            resource.name not in decided_names,
         )
+        origin: dict[str, object] = {"resource_number": resource.number, "new_run": new_run_id, "by_driver": by_driver}
+        if (status, details) == (resource.status, resource.details):
+            if (new_run_id, by_driver) != (resource.run, resource.is_set_by_driver):
+                origin_changes.append(origin)
+            continue
+        values = {"new_status": status, "new_details": details, "time": transaction.time}
+        status_changes.append({**origin, **values, "tag_increment": int(status != resource.status)})
         changed_holdings.add(resource.holding)
         if status != resource.status:
             deltas_by_holding[resource.holding] += -count_one_data_source(resource.status) + count_one_data_source(
                 status
             )
-    for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_RUN, run_changes)):
+    for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_ORIGIN, origin_changes)):
         if rows:
             transaction.connection.execute(statement, rows)
-    _update_parent_counts(transaction, deltas_by_holding, locked_tenants)
-    if holdings_with_new_details := changed_holdings - deltas_by_holding.keys():
-        # An environment's representation includes the details of its data sources, so its ETag must change too.
-        transaction.connection.execute(
-            sa.update(HOLDINGS)
-            .where(HOLDINGS.c.number.in_(holdings_with_new_details))
-            .values(version=HOLDINGS.c.version + 1)
-        )
+    _update_parents(transaction, changed_holdings, deltas_by_holding, locked_tenants)
     return len(status_changes)
 
 
-_BY_NUMBER = RESOURCES.c.number == sa.bindparam("resource_number")
-_UPDATE_RUN = sa.update(RESOURCES).where(_BY_NUMBER).values(run=sa.bindparam("new_run"))
-_UPDATE_STATUS = (
+_UPDATE_ORIGIN = (
     sa.update(RESOURCES)
-    .where(_BY_NUMBER)
-    .values(
-        status=sa.bindparam("new_status"),
-        status_details=sa.bindparam("new_details"),
-        run=sa.bindparam("new_run"),
-        version=RESOURCES.c.version + 1,
-        tag=RESOURCES.c.tag + sa.bindparam("tag_increment"),
-        updated=sa.bindparam("time"),
-    )
+    .where(RESOURCES.c.number == sa.bindparam("resource_number"))
+    .values(run=sa.bindparam("new_run"), set_by_driver=sa.bindparam("by_driver"))
+)
+_UPDATE_STATUS = _UPDATE_ORIGIN.values(
+    status=sa.bindparam("new_status"),
+    status_details=sa.bindparam("new_details"),
+    version=RESOURCES.c.version + 1,
+    tag=RESOURCES.c.tag + sa.bindparam("tag_increment"),
+    updated=sa.bindparam("time"),
 )
 
 
-def _update_parent_counts(
+def _update_parents(
     transaction: RegistryTransaction,
+    holding_numbers: Collection[int],
     deltas_by_holding: Mapping[int, StatusCounts],
     tenants_by_number: Mapping[int, Tenant],
 ) -> None:
-    """Apply changes in the status counts to each tenant's per-environment totals and overall totals."""
-    deltas_by_tenant: dict[int, StatusCounts] = defaultdict(StatusCounts)
-    for holding_number, delta in deltas_by_holding.items():
-        holding = parse_holding(
-            transaction.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == holding_number)).one()
-        )
-        transaction.add_counts(holding, delta)
-        deltas_by_tenant[holding.tenant] += delta
-    for tenant_number, delta in deltas_by_tenant.items():
-        transaction.add_counts(tenants_by_number[tenant_number], delta)
+    """Update the holdings whose data sources have changed, and their tenants.
+
+    ``deltas_by_holding`` omits the holdings in which only details have changed. All holdings are in one environment, so
+    each has a different tenant.
+    """
+    for row in transaction.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number.in_(holding_numbers))).all():
+        holding = parse_holding(row)
+        for parent in (holding, tenants_by_number[holding.tenant]):
+            if holding.number in deltas_by_holding:
+                transaction.add_counts(parent, deltas_by_holding[holding.number])
+            else:
+                transaction.update_details(parent)
 
 
 def set_aggregate_status(

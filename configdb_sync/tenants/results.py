@@ -11,7 +11,7 @@ import msgspec
 from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.tenants.moves import MoveItem
 from configdb_sync.tenants.rows import EnvironmentHolding, Resource, StatusRow, Tenant
-from configdb_sync.tenants.status import Status, StatusName, format_status
+from configdb_sync.tenants.status import StatusName, format_status
 
 DEFAULT_RETENTION_DAYS = 30
 
@@ -179,6 +179,6 @@ def build_transfer(moved_items: Iterable[MoveItem], configdb_changes: list[Outbo
             names.append(item.path.data_source)
         if item.home:
             home_environments.add(environment_id)
-        if item.status is Status.BUILD:
+        if item.is_busy:
             busy_environments.add(environment_id)
     return TenantTransfer(names_by_environment, configdb_changes, sorted(home_environments), sorted(busy_environments))

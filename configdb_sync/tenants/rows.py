@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import shlex
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -24,6 +25,7 @@ from configdb_sync.tenants.status import (
     Status,
     StatusCounts,
     StatusUpdate,
+    join_details,
     list_worse_statuses,
     select_worst,
     truncate_details,
@@ -114,6 +116,11 @@ class EnvironmentHolding(StatusRow):
         """
         return self.home or self.counts.size > 0
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether a status driver reports BUILD for the environment itself (T7)."""
+        return self.status is Status.BUILD and not self.counts.build
+
 
 @dataclass(frozen=True)
 class Resource(StatusRow):
@@ -125,6 +132,7 @@ class Resource(StatusRow):
         entered: The holding's version at the time when the data source was added to it. This shows whether the data
             source was part of an earlier move of the holding, and so whether its old URL must be redirected.
         run: The ID of the sync run that is processing the data source, if any.
+        is_set_by_driver: Whether the status comes from a driver other than the ``sync`` driver.
     """
 
     holding: int
@@ -133,6 +141,12 @@ class Resource(StatusRow):
     definition: int | None
     entered: int
     run: str | None
+    is_set_by_driver: bool = False
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a sync or another backend is working on the data source. A waiting change does not count (T7)."""
+        return self.status is Status.BUILD and (self.run is not None or self.is_set_by_driver)
 
 
 def _parse_status(value: str | None) -> Status | None:
@@ -189,10 +203,12 @@ def parse_holding(row: Sequence[Any]) -> EnvironmentHolding:
 
 def parse_resource(row: Sequence[Any]) -> Resource:
     """Convert a row of the ``tenant_resources`` table to a ``Resource``."""
-    number, holding, environment, name, definition, entered, run, status, details, *tracking_columns = row
+    number, holding, environment, name, definition, entered, run, status, details, *tracking_columns, set_by_driver = (
+        row
+    )
     version, tag, created_at, updated_at = tracking_columns
     shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
-    return Resource(*shared_fields, holding, environment, name, definition, entered, run)
+    return Resource(*shared_fields, holding, environment, name, definition, entered, run, bool(set_by_driver))
 
 
 def find_tenant(connection: Connection, tenant_id: str) -> Tenant | None:
@@ -263,7 +279,7 @@ def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) ->
 
     The aggregate status is the worst status of any resource that ``owner`` contains.
     """
-    counted_status = owner.counts.status, owner.counts.details
+    counted_status = owner.counts.status, _explain_status(connection, owner)
     if isinstance(owner, EnvironmentHolding):
         return counted_status
     # A status driver may have reported a worse status for an environment than for any of its data sources.
@@ -275,6 +291,34 @@ def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) ->
     ]
     return select_worst(counted_status, *environment_statuses)
 
+
+def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> str | None:
+    """Return the counts of the owner's data sources, followed by their details, worst first."""
+    if owner.counts.details is None:
+        return None
+    is_tenant = isinstance(owner, Tenant)
+    urgency = sa.case((RESOURCES.c.status == Status.ERROR, 0), (RESOURCES.c.status == Status.BUILD, 1), else_=2)
+    statement = (
+        sa.select(RESOURCES.c.environment, RESOURCES.c.name, RESOURCES.c.status_details)
+        .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
+        .where((HOLDINGS.c.tenant if is_tenant else HOLDINGS.c.number) == owner.number)
+        .where(RESOURCES.c.status_details.is_not(None))
+        .order_by(urgency, RESOURCES.c.environment, RESOURCES.c.name)
+        .limit(_MAX_EXPLAINED_SOURCES)
+    )
+    names_by_cause = defaultdict(list)
+    for environment_id, name, details in connection.execute(statement):
+        names_by_cause[environment_id, details].append(name)
+    texts = [owner.counts.details]
+    for (environment_id, details), names in names_by_cause.items():
+        subject = names[0] + (f" and {len(names) - 1} more" if names[1:] else "")
+        texts.append(
+            f"{subject} in environment {environment_id} ({details})" if is_tenant else f"{subject} ({details})"
+        )
+    return join_details(texts)
+
+
+_MAX_EXPLAINED_SOURCES = 500
 
 RECONCILE, PURGE = "align", "purge"
 """The stored names of the two kinds of queued ConfigDB change (outbox entry)."""
@@ -340,6 +384,20 @@ class RegistryTransaction:
             "tag": table.c.tag + 1,
             "updated": self.time,
             **columns,
+        }
+        self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
+
+    def update_details(self, owner: Tenant | EnvironmentHolding) -> None:
+        """Update a row after the details of its data sources have changed, but not their statuses.
+
+        A driver's verdict on the row is kept. So is the ``tag``, because a move preview shows no details (T10).
+        """
+        table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
+        status, details = derive_status(self.connection, owner)
+        values = {
+            "status_details": details if status is owner.status else owner.details,
+            "version": table.c.version + 1,
+            "updated": self.time,
         }
         self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Literal, cast
 
 MAX_DETAILS_LENGTH = 4096
+_MAX_LISTED_DETAILS = 6
 _TRUNCATION_MARK = " ... (truncated)"
 
 StatusName = Literal["ACTIVE", "BUILD", "ERROR"]
@@ -25,14 +27,24 @@ StatusUpdate = tuple[Status | None, str | None]
 _BEST_TO_WORST = (None, Status.ACTIVE, Status.BUILD, Status.ERROR)
 
 
+def rank_status(status: Status | None) -> int:
+    """Return a number that is higher for a worse status (S1)."""
+    return _BEST_TO_WORST.index(status)
+
+
 def list_worse_statuses(status: Status | None) -> list[Status]:
     """Return the statuses that are worse than ``status`` (S1)."""
-    return [worse for worse in _BEST_TO_WORST[_BEST_TO_WORST.index(status) + 1 :] if worse is not None]
+    return [worse for worse in _BEST_TO_WORST[rank_status(status) + 1 :] if worse is not None]
 
 
 def select_worst(*updates: StatusUpdate) -> StatusUpdate:
     """Return the update with the worst status. If there is a tie, return the first of them."""
-    return max(updates, key=lambda update: _BEST_TO_WORST.index(update[0]))
+    return max(updates, key=lambda update: rank_status(update[0]))
+
+
+def describe_running_sync(run_id: str | None) -> StatusUpdate:
+    """Return the status and details of a data source that is being synced."""
+    return Status.BUILD, f"run {run_id} is in progress"
 
 
 def format_status(status: Status | None) -> StatusName | None:
@@ -48,6 +60,13 @@ def truncate_details(details: str | None) -> str | None:
     if len(details) <= MAX_DETAILS_LENGTH:
         return details
     return details[: MAX_DETAILS_LENGTH - len(_TRUNCATION_MARK)] + _TRUNCATION_MARK
+
+
+def join_details(texts: Sequence[str]) -> str | None:
+    """Combine the first few of ``texts`` into status details, and count the others (S3)."""
+    omitted_count = len(texts) - _MAX_LISTED_DETAILS
+    suffix = f"; and {omitted_count} more" if omitted_count > 0 else ""
+    return truncate_details("; ".join(texts[:_MAX_LISTED_DETAILS]) + suffix)
 
 
 @dataclass(frozen=True)

@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 MAX_POLLED_RESOURCES = 500
 """The maximum number of data sources that one request polls. The same limit applies to environments.
 
-Resources beyond the limit keep the status that sync runs report.
+Resources beyond the limit keep the status that operations push.
 """
 SUSPEND_SECONDS = 30.0
 """How long a driver is skipped after it failed or hung."""
@@ -74,8 +74,8 @@ class DriverChain:
     def refresh(self, path: ResourcePath) -> bool:
         """Update the stored status of the resource at ``path``.
 
-        Returns False if the status may be stale because a driver that uses the network failed. This method never raises
-        an exception. Failures are logged and counted, and the stored status is kept (S7).
+        Returns False if the status may be stale, because a remote driver or the database failed. This method never
+        raises an exception. Failures are logged and counted, and the stored status is kept (S7).
         """
         now = self._clock.monotonic()
         with self._lock:
@@ -87,7 +87,9 @@ class DriverChain:
         is_fresh, age_seconds = True, 0.0
         try:
             is_fresh, age_seconds = self._refresh_if_due(path)
-        except (TenantError, RegistryUnavailableError):
+        except RegistryUnavailableError:
+            is_fresh = False  # On a full disk, the stored status can still be read, but not updated.
+        except TenantError:
             pass  # The caller reads the path next, and reports the error then.
         except Exception:
             log.exception("failed to refresh the status of tenant %r %s", path.tenant, path.relative)
@@ -141,18 +143,36 @@ class DriverChain:
         contexts = []
         for resource in resources:
             path = ResourcePath(tenant_id, resource.environment, resource.name)
-            contexts.append(StatusContext(path, resource.status, resource.details, resource.definition, resource.run))
+            contexts.append(
+                StatusContext(
+                    path,
+                    resource.status,
+                    resource.details,
+                    resource.definition,
+                    resource.run,
+                    resource.is_set_by_driver,
+                )
+            )
         results, is_fresh = self._poll_drivers(contexts, "data_source")
         updates_by_environment: dict[int, dict[str, StatusUpdate]] = defaultdict(dict)
         # Update only the rows that are unchanged since they were read, because a sync may have stored a newer status.
         versions: dict[int, dict[str, int]] = defaultdict(dict)
-        for resource, result in zip(resources, results, strict=True):
-            if (result.status, truncate_details(result.details)) != (resource.status, resource.details):
+        decided_names: dict[int, set[str]] = defaultdict(set)
+        for resource, stored, result in zip(resources, contexts, results, strict=True):
+            if not result.is_set_by_driver:
+                decided_names[resource.environment].add(resource.name)
+            if result.with_status(result.status, truncate_details(result.details)) != stored:
                 updates_by_environment[resource.environment][resource.name] = (result.status, result.details)
                 versions[resource.environment][resource.name] = resource.version
         for environment, updates in updates_by_environment.items():
             change = self._build_change_info()
-            self._registry.set_status(change, environment, updates, expected_versions=versions[environment])
+            self._registry.set_status(
+                change,
+                environment,
+                updates,
+                expected_versions=versions[environment],
+                decided_names=decided_names[environment],
+            )
         return is_fresh
 
     def _refresh_aggregates(self, rows: Mapping[ResourcePath, Tenant | EnvironmentHolding], resource_kind: str) -> bool:

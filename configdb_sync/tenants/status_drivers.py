@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from contextvars import copy_context
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from importlib.metadata import entry_points
 from pathlib import Path
 from typing import Any, TypeVar
@@ -30,8 +30,6 @@ from configdb_sync.basics.common.private_files import has_trusted_owner
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.infrastructure.store.sync_states import SourceState, read_source_states
 from configdb_sync.tenants import queries
 from configdb_sync.tenants.errors import TenantError
 from configdb_sync.tenants.paths import ResourcePath
@@ -61,6 +59,7 @@ class StatusContext:
     """The status of a tenant, environment or data source, as stored or as changed by earlier drivers.
 
     For a data source, ``definition`` is its ID in ConfigDB and ``run`` is the sync run that is processing it.
+    ``is_set_by_driver`` is true if a driver other than the ``sync`` driver has changed the status.
     """
 
     path: ResourcePath
@@ -68,6 +67,7 @@ class StatusContext:
     details: str | None
     definition: int | None = None
     run: str | None = None
+    is_set_by_driver: bool = False
 
     def with_status(self, status: Status | None, details: str | None = None) -> StatusContext:
         """Return a copy with another status."""
@@ -76,11 +76,15 @@ class StatusContext:
 
 @dataclass(frozen=True)
 class DriverServices:
-    """The database, ConfigDB client and clock that are passed to a driver's constructor."""
+    """The database, ConfigDB client and clock that are passed to a driver's constructor.
+
+    ``decide_statuses`` is for the ``sync`` driver. It maps an environment ID to the statuses by data source name.
+    """
 
     database: Database
     get_client: Callable[[], ConfigDBClient]
     clock: Clock
+    decide_statuses: Callable[[int], Mapping[str, StatusUpdate]] = lambda _environment_id: {}
 
 
 class StatusDriver:
@@ -121,7 +125,7 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """Reports the status that was recorded by syncs, and detects syncs that crashed (S8).
+    """Reports the status that follows from the recorded syncs, checks, overrides and rollouts (S8).
 
     This driver always recomputes the status, ignoring the status that is passed in. For example, an ERROR that another
     driver reported in the previous poll is cleared, and that driver must report it again if the problem persists.
@@ -129,13 +133,12 @@ class SyncDriver(StatusDriver):
 
     def __init__(self, services: DriverServices) -> None:
         super().__init__(services)
-        self._runs = RunStore(services.database, services.clock)
         # Cache for one poll only, because stale data would overwrite a status that a sync has reported since.
         self._poll_cache = threading.local()
 
     def begin(self) -> None:
         """Clear the data that was cached during the previous poll."""
-        self._poll_cache.states = {}
+        self._poll_cache.decide_statuses = cache(self.services.decide_statuses)
 
     def get_tenant_status(self, context: StatusContext) -> StatusContext:
         """Return the worst status of the tenant's environments."""
@@ -146,24 +149,9 @@ class SyncDriver(StatusDriver):
         return self._with_derived_status(context)
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return a data source's status, as recorded by syncs.
-
-        The status is None if nothing is recorded and the data source is not being synced.
-        """
-        environment, name = context.path.environment, context.path.data_source
-        assert environment is not None
-        cache: dict[int, Mapping[str, SourceState]] = getattr(self._poll_cache, "states", {})
-        states = cache.get(environment)
-        if states is None:
-            states = cache[environment] = read_source_states(self.services.database, self._runs, environment)
-        source_state = None if name is None else states.get(name)
-        if source_state is not None:
-            return context.with_status(Status[source_state.state.name], source_state.details or None)
-        if context.run is None:
-            return context.with_status(None)
-        if self._runs.find_running(environment) is not None:
-            return context.with_status(Status.BUILD, f"run {context.run} is in progress")
-        return context.with_status(Status.ERROR, f"run {context.run} stopped without recording a result")
+        """Return a data source's status, or None if it is unused."""
+        statuses = self._poll_cache.decide_statuses(context.path.environment)
+        return context.with_status(*statuses.get(context.path.data_source, (None, None)))
 
     def _with_derived_status(self, context: StatusContext) -> StatusContext:
         path = context.path
@@ -315,8 +303,11 @@ class GuardedDriver:
             getattr(self._driver, "begin", lambda: None)()
             get_status = getattr(self._driver, f"get_{resource_kind}_status")
             for context in contexts:
-                result = get_status(context)
-                results.append(validate_driver_result(context, result))
+                result = validate_driver_result(context, get_status(context))
+                is_changed = context.is_set_by_driver or result.status is not context.status
+                results.append(
+                    replace(result, is_set_by_driver=is_changed and not isinstance(self._driver, SyncDriver))
+                )
 
         polling = _start_thread(collect_results)
         polling.add_done_callback(lambda _: self._slots.release())

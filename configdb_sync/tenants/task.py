@@ -6,10 +6,9 @@ status of each data source.
 
 from __future__ import annotations
 
-import logging
 import shlex
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 import sqlalchemy as sa
@@ -17,17 +16,15 @@ from cachetools import TTLCache
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.infrastructure.store.sync_states import read_source_states
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership, paths
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import RegistryTransaction, build_change_info
-from configdb_sync.tenants.status import Status, StatusUpdate
+from configdb_sync.tenants.status import describe_running_sync
 
-log = logging.getLogger(__name__)
-
+DELETED_OWNER_PREFIX = "the data source's owner, tenant"
+"""The start of the error about a deleted owner. The status recognizes it, to hide the name from a later owner."""
 _OWNER_CACHE_SECONDS = 1.0
 """How long a sync caches the data source owners, to avoid querying them for every document."""
 
@@ -36,12 +33,13 @@ _OWNER_CACHE_SECONDS = 1.0
 class TaskOwners:
     """Implements the ``Owners`` interface for one sync run, using the tenant registry. Thread-safe.
 
-    ``author`` is the user who started the run.
+    ``author`` is the user who started the run. ``store_status`` stores the current status of an environment.
     """
 
     registry: Registry
     clock: Clock
     author: str
+    store_status: Callable[[int], None] = lambda _environment_id: None
     _run_id: str | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
 
@@ -81,7 +79,7 @@ class TaskOwners:
         owner = owner_by_source.get(data_source, home)
         if owner in deleted_tenant_ids:
             raise ConfigDBSyncError(
-                f"the data source's owner, tenant {owner!r}, is marked for deletion",
+                f"{DELETED_OWNER_PREFIX} {owner!r}, is marked for deletion",
                 hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to resume syncing",
             )
 
@@ -117,38 +115,17 @@ class TaskOwners:
             if not home_tenant.is_deleted:
                 new_names = ownership.register(transaction, home_tenant.id, environment, definition_ids)
                 if self._run_id is not None:
-                    ownership.set_status(transaction, environment, self._build_running_updates(new_names), self._run_id)
+                    updates = dict.fromkeys(new_names, describe_running_sync(self._run_id))
+                    ownership.set_status(transaction, environment, updates, self._run_id, decided_names=new_names)
 
         self.registry.write(build_change_info(self.clock, self.author, "run"), register)
 
     def mark_run_started(self, environment: int, run: str) -> None:
-        """Set the status of the environment's data sources to BUILD (being synced). Errors are logged, not raised."""
+        """Update the status after the run has been recorded as running. Raises ``StateError``."""
         self._run_id = run
-        self._store_statuses(environment)
+        self.store_status(environment)
 
     def mark_run_finished(self, environment: int) -> None:
-        """Set each data source's status to ACTIVE or ERROR, according to the sync results.
-
-        The status is cleared for data sources that have no recorded result.
-        """
+        """Update the status after the run's results have been recorded. Raises ``StateError``."""
         self._run_id = None
-        self._store_statuses(environment)
-
-    def _build_running_updates(self, data_sources: Iterable[str]) -> dict[str, StatusUpdate]:
-        return dict.fromkeys(data_sources, (Status.BUILD, f"run {self._run_id} is in progress"))
-
-    def _store_statuses(self, environment_id: int) -> None:
-        """Store the status of each data source: BUILD during a sync, and the recorded result afterwards."""
-        try:
-            data_sources = self.registry.read_owned_definition_ids(environment_id)
-            updates = self._build_running_updates(data_sources)
-            if self._run_id is None:
-                runs = RunStore(self.registry.database, self.clock)
-                states = read_source_states(self.registry.database, runs, environment_id)
-                for name in data_sources:
-                    state = states.get(name)
-                    updates[name] = (Status[state.state.name], state.details or None) if state else (None, None)
-            change = build_change_info(self.clock, self.author, "run")
-            self.registry.set_status(change, environment_id, updates, self._run_id)
-        except ConfigDBSyncError as error:
-            log.warning("the status of environment %d could not be stored: %s", environment_id, error)
+        self.store_status(environment)

@@ -345,9 +345,12 @@ def show_tenant(session: Session, node_id: str, environment: str) -> None:
 
         session.print_heading("7. Follow the status of the tenant's data source")
         show_status(session, tenant, data_source_path, "ACTIVE")
+        target = ("--new-key", "--node", node_id, "-r", Path(base_file).stem)
+        session.run_command("configdb-sync", "override", "set", f"contact={TENANT}", *target, summary_only=True)
+        show_status(session, tenant, data_source_path, "BUILD")
         session.print_paragraph(f"Someone leaves a syntax error in {base_file} on node {node_id}:")
         with damage_file(session, node, base_file):
-            session.run_command("configdb-sync", "sync", summary_only=True, exit_code=ExitCode.PARTIAL)
+            session.run_command("configdb-sync", "watch", summary_only=True, exit_code=ExitCode.PARTIAL)
             show_status(session, tenant, data_source_path, "ERROR")
         session.print_paragraph("They repair the file:")
         session.run_command("configdb-sync", "sync", summary_only=True)

@@ -53,7 +53,7 @@ def test_table_and_json_show_the_last_run(synced_cli: CommandLine) -> None:
     result = synced_cli("status")
     headings, row = result.out.splitlines()
     assert " ".join(headings.split()) == "env status nodes findings pending not deployed deployed last run"
-    assert re.fullmatch(r"1 +ACTIVE +3 +0 +1 +0 +0 +\d{4}-\d\d-\d\d \d\d:\d\d", row)
+    assert re.fullmatch(r"1 +BUILD +3 +0 +1 +0 +0 +\d{4}-\d\d-\d\d \d\d:\d\d", row)
     (environment,) = synced_cli("status", "--format", "json", "--env", 1).json["environments"]
     assert (environment["environment"], environment["last_run"]["outcome"]) == (1, "OK")
     assert environment["tenants"][0]["tenant"] == "admin"

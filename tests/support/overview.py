@@ -15,6 +15,7 @@ from configdb_sync.operations.status.parameters import MatrixQuery
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.representations import NodeView
 from tests.support.cloud import Cloud
+from tests.support.statuses import assert_all_views_agree
 
 
 @contextmanager
@@ -41,6 +42,7 @@ def assert_overview_is_sum_of_nodes(
         assert not node_ids
         return {}
     (status,) = result.json["environments"]
+    assert_all_views_agree(cloud.env.session, cloud.environment_id)
     with open_status_reader(cloud) as reader:
         matrix = reader.get_matrix(cloud.environment_id, MatrixQuery()).view
         pages = {row.node: reader.get_node(cloud.environment_id, row.node) for row in matrix.nodes}

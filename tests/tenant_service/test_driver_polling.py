@@ -122,13 +122,14 @@ def test_tenant_and_environment_show_the_aggregate_status(
         driver.report_status(status.name)
         for url in (url_for(data_source_path.tenant), url_for(data_source_path.tenant, data_source_path.environment)):
             body = service.admin.get(url).json
-            assert (body["status"], body["status_details"]) == (status.name, f"2 of 2 data sources: {status.name}")
+            assert body["status"] == status.name
+            assert body["status_details"].startswith(f"2 of 2 data sources: {status.name}; astute and 1 more")
 
 
 def test_driver_is_polled_only_if_the_response_includes_the_status(
     service: Service, driver: DriverControl, data_source_path: ResourcePath
 ) -> None:
-    """Lists, move previews and requests whose ``fields`` omit the status do not call the driver (S6, T10)."""
+    """The list of tenants, move previews and requests whose ``fields`` omit the status call no driver (S6, T10)."""
     api, tenant_url = service.admin, url_for(data_source_path.tenant)
     for resource in (
         ResourcePath(data_source_path.tenant),
@@ -138,7 +139,7 @@ def test_driver_is_polled_only_if_the_response_includes_the_status(
         for query in ("?fields=id", "?fields=metadata,created_at", "?fields="):
             assert api.get(build_url(resource) + query).status == 200
         assert api.get(build_move_url(resource, "destination")).status == 200
-    for url in ("/v1.0", f"{tenant_url}/environments", f"{tenant_url}/resources", "/audit", "/healthz"):
+    for url in ("/v1.0", "/audit", "/healthz"):
         assert api.get(url).status == 200
     assert driver.pop_polls() == []
 
@@ -147,6 +148,9 @@ def test_driver_is_polled_only_if_the_response_includes_the_status(
         assert len(driver.pop_polls()) == 1
     assert api("HEAD", build_url(data_source_path)).status == 204
     assert len(driver.pop_polls()) == 1, "the headers contain the status"
+    for url in (f"{tenant_url}/environments", f"{tenant_url}/resources"):
+        assert api.get(url).status == 200
+        assert driver.pop_polls(), "a tenant that reads only its lists must learn of a dead sync too"
 
 
 @pytest.mark.slow

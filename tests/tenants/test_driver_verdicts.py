@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from unittest import mock
 
 import pytest
 
-from configdb_sync.infrastructure.store.sync_states import SourceState, SyncState
-from configdb_sync.tenants import status_drivers
 from configdb_sync.tenants.errors import ResourceBusyError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status import Status, StatusUpdate
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, StatusDriver, load_drivers
 from tests.support.clocks import ManualClock
@@ -23,6 +20,7 @@ ENVIRONMENT = ResourcePath("a", 1)
 DATA_SOURCE = ResourcePath("a", 1, "astute")
 UNUSED_DATA_SOURCE = ResourcePath("a", 1, "unused")
 PATHS = (UNUSED_DATA_SOURCE, DATA_SOURCE, ENVIRONMENT, TENANT)
+DECISIONS: dict[str, StatusUpdate] = {"astute": (Status.ACTIVE, None)}
 
 
 class FlagDriver(StatusDriver):
@@ -41,15 +39,7 @@ class FlagDriver(StatusDriver):
 
 
 @pytest.fixture
-def recorded_states() -> Iterator[dict[str, SourceState]]:
-    """What the runs have recorded."""
-    states = {"astute": SourceState(SyncState.ACTIVE)}
-    with mock.patch.object(status_drivers, "read_source_states", return_value=states):
-        yield states
-
-
-@pytest.fixture
-def registry(registry: Registry, recorded_states: dict[str, SourceState]) -> Registry:
+def registry(registry: Registry) -> Registry:
     for tenant_id in ("a", "b"):
         registry.create(create_change_info(), tenant_id)
     for environment_id in (1, 2):
@@ -70,7 +60,9 @@ def chain(registry: Registry, driver: FlagDriver) -> DriverChain:
 
 def create_chain(registry: Registry, **drivers: StatusDriver) -> DriverChain:
     clock = ManualClock(1000)
-    built_in_drivers = load_drivers(["sync"], DriverServices(registry.database, mock.Mock(), clock))
+    built_in_drivers = load_drivers(
+        ["sync"], DriverServices(registry.database, mock.Mock(), clock, lambda _: DECISIONS)
+    )
     return DriverChain(registry, built_in_drivers | drivers, clock, max_age=0.0)
 
 
@@ -129,9 +121,9 @@ def test_status_is_kept_while_its_driver_fails(registry: Registry, driver: FlagD
 
 
 def test_failed_sync_outlasts_a_drivers_status(
-    registry: Registry, chain: DriverChain, driver: FlagDriver, recorded_states: dict[str, SourceState]
+    registry: Registry, chain: DriverChain, driver: FlagDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    recorded_states["astute"] = SourceState(SyncState.ERROR, "node 1: no reply")
+    monkeypatch.setitem(DECISIONS, "astute", (Status.ERROR, "node 1: no reply"))
     chain.refresh(TENANT)
     failed_statuses = read_statuses(registry)
     assert [status for status, _ in failed_statuses] == [None, *[Status.ERROR] * 3]
@@ -147,11 +139,17 @@ def test_failed_sync_outlasts_a_drivers_status(
     assert read_statuses(registry) == failed_statuses, "a parent cannot be better than what it holds"
 
 
-def test_run_that_died_before_its_first_record_stays_an_error(registry: Registry, chain: DriverChain) -> None:
-    registry.set_status(create_change_info(), 1, {"unused": (Status.BUILD, None)}, "req-1")
-    for _ in range(2):
-        chain.refresh(TENANT)
-        assert registry.get_data_source(UNUSED_DATA_SOURCE).status is Status.ERROR
+def test_only_another_drivers_build_blocks_a_move(
+    registry: Registry, chain: DriverChain, driver: FlagDriver, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    driver.flags[DATA_SOURCE] = Status.BUILD
+    chain.refresh(TENANT)
+    with pytest.raises(ResourceBusyError):
+        registry.move(create_change_info(), [TENANT], "b")
+    driver.flags.clear()
+    monkeypatch.setitem(DECISIONS, "astute", (Status.BUILD, "waiting"))
+    chain.refresh(TENANT)
+    assert registry.move(create_change_info(), [TENANT], "b") == 4
 
 
 def test_tenant_follows_an_environment_through_other_runs_and_moves(

@@ -97,8 +97,8 @@ def test_each_driver_receives_the_previous_result(registry: Registry) -> None:
     first_driver = RecordingDriver(lambda context: context.with_status(Status.ACTIVE, "first"))
     second_driver = RecordingDriver(lambda context: context.with_status(context.status, f"{context.details}, second"))
     assert create_chain(registry, first_driver, second_driver).refresh(PATH)
-    assert first_driver.contexts == [StatusContext(PATH, Status.BUILD, "x", definition=1, run="req-1")]
-    assert second_driver.contexts == [StatusContext(PATH, Status.ACTIVE, "first", definition=1, run="req-1")]
+    assert first_driver.contexts == [StatusContext(PATH, Status.BUILD, "x", 1, "req-1", is_set_by_driver=True)]
+    assert second_driver.contexts == [StatusContext(PATH, Status.ACTIVE, "first", 1, "req-1", is_set_by_driver=True)]
     assert read_status(registry) == (Status.ACTIVE, "first, second")
     assert registry.get_tenant("a").status is Status.ACTIVE
 

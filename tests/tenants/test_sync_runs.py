@@ -81,7 +81,7 @@ def test_moved_data_source_keeps_syncing(cli: CommandLine, cloud_dir: Path, regi
     assert cli("tenant", "move", "admin", "b", "--env", ENVIRONMENT_ID, "-r", "astute").code == 0
     assert set_override(cli, "astute", "debug=true") == 0
     assert sync(cli, cloud_dir) == 0
-    assert read_status(registry, "b", "astute") == (Status.ACTIVE, None)
+    assert read_status(registry, "b", "astute") == (Status.ACTIVE, "node 2: changes are synced but may not be deployed")
     assert "\ndebug: true" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
 
 

@@ -20,7 +20,7 @@ from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_SECONDS = 600
-MAX_LINES = 105
+MAX_LINES = 108
 
 
 def run_demo(*arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -73,8 +73,8 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     first, *later = find_lines(rf"Synced environment .*: {node_count} nodes, .* (\d+) files? written in .*")
     assert first == "0"
     assert later[:3] == [later[0]] * 3 != ["0"] * 3
-    assert later[3:] == ["0", "0"]
-    assert find_lines(r"status: (\w+).*") == ["ACTIVE", "ERROR", "ACTIVE"]
+    assert later[3:] == ["1"]
+    assert find_lines(r"status: (\w+).*") == ["ACTIVE", "BUILD", "ERROR", "ACTIVE"]
     assert find_lines(r"status: ERROR; .*file \w+\.yaml: line .*")
     assert find_lines(r'{"debug": \w+.*} and \d+ more keys')
     assert find_values("debug") == ["true"]

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
-from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.lifecycle import (
     record_deletion,
     record_existence,
@@ -35,6 +33,8 @@ def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
             record_deletion(store, environment_id)
         elif was_deleted and not is_deleted:
             record_existence(store, environment_id)
+        if is_deleted != was_deleted:
+            update_status(session, environment_id)
         return is_deleted
 
 
@@ -47,24 +47,8 @@ def check_removed_nodes(session: Session, environment_id: int) -> None:
         if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
             with nailgun, closing(session.open_database()) as database:
                 listed_ids = {node.uid for node in nailgun.list_nodes(environment_id)}
-                removed_ids = RemovedNodeStore(database, environment_id).find_unlisted(listed_ids)
-                with update_status_after_removals(session, database, environment_id):
-                    record_removed_nodes(FindingStore(database, session.clock), environment_id, removed_ids)
-
-
-@contextmanager
-def update_status_after_removals(session: Session, database: Database, environment_id: int) -> Iterator[None]:
-    """Return a context manager that updates the tenant registry after nodes are recorded as removed.
-
-    If the list of removed nodes changes inside the ``with`` block, the status of each data source is recomputed.
-    Without this update, the registry would keep reporting a removed node's failure until the next sync finishes.
-    """
-    store = RemovedNodeStore(database, environment_id)
-    removed_ids = store.load()
-    yield
-    if store.load() != removed_ids and RunStore(database, session.clock).find_running(environment_id) is None:
-        # Imported lazily, so that read-only commands do not have to load the tenant code.
-        from configdb_sync.tenants.task import TaskOwners
-
-        with closing(session.open_registry()) as registry:
-            TaskOwners(registry, session.clock, session.author).mark_run_finished(environment_id)
+                store = RemovedNodeStore(database, environment_id)
+                old_ids, removed_ids = store.load(), store.find_unlisted(listed_ids)
+                record_removed_nodes(FindingStore(database, session.clock), environment_id, removed_ids)
+                if removed_ids != old_ids:
+                    update_status(session, environment_id)

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.sync.report.formats import render_for_storage
@@ -49,5 +50,6 @@ def _store_failure(session: Session, environment_id: int, stage: Stage, error: E
         with closing(session.open_database()) as database:
             journal = RunJournal(database, run_info, session.clock)
             journal.record_failed_start(exit_code, render_for_storage(progress.build_report()))
+        update_status(session, environment_id)
     except ConfigDBSyncError as storage_error:
         _LOG.info("the failure was not added to the history: %s", storage_error)

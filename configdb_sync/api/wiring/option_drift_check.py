@@ -8,6 +8,7 @@ from pathlib import Path
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.option_drift import OptionEditFinder, list_deployed_options, mark_reset_options
 from configdb_sync.core.deploy.journal import RolloutJournal
@@ -66,3 +67,4 @@ def check_reset_options(session: Session, tracker: DeploymentTracker, source: st
         online_ids = [node_id for node_id, condition in transactions.find_conditions().items() if condition.is_online]
         resets = mark_reset_options(tracker, transactions, services, online_ids)
     record_option_edits(FindingStore(tracker.database, session.clock), tracker.environment_id, resets)
+    update_status(session, tracker.environment_id)

@@ -18,6 +18,7 @@ from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, c
 from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
@@ -200,6 +201,7 @@ def _record_findings_at_exit(session: Session, database: Database, environment_i
         with suppress(ConfigDBSyncError):
             check_interrupted_batch(session, database, environment_id)
             record_outages(FindingStore(database, session.clock), RolloutJournal(database, environment_id))
+        update_status(session, environment_id)
 
 
 def finish_new_nodes(session: Session, environment_id: int, source: str | Path) -> list[str]:
@@ -239,6 +241,7 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
                 return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]
         finally:
             record_outages(FindingStore(database, session.clock), journal)
+            update_status(session, environment_id)
             notify_fuel(session, environment_id)
 
 

@@ -7,6 +7,7 @@ import socket
 from contextlib import closing, suppress
 
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
 from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
@@ -63,6 +64,7 @@ def check_stages(session: Session, environment_id: int) -> bool:
                     missed = stage_runs.find_missed(nailgun, nailgun.list_transactions(environment_id))
                 text = describe_missed_stages(*missed) if missed else None
                 record_missed_stages(FindingStore(database, session.clock), environment_id, text)
+                update_status(session, environment_id)
     return missed is not None
 
 

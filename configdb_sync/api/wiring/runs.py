@@ -8,6 +8,7 @@ import socket
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ from configdb_sync.api.wiring.node_selection import select_node_ids
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import NodeSource, can_forget_nodes, get_provider, open_source
+from configdb_sync.api.wiring.status_updates import store_status
 from configdb_sync.api.wiring.tenant_setting import warn_about_other_tenant
 from configdb_sync.api.wiring.tracking import find_running_deployment, open_tracker, refresh_deployments
 from configdb_sync.basics.common.masking import is_secret_path
@@ -138,7 +140,7 @@ def open_run(
             options=options,
             listener=NullListener() if listener is None else listener,
             clock=session.clock,
-            owners=TaskOwners(registry, session.clock, session.author),
+            owners=TaskOwners(registry, session.clock, session.author, partial(store_status, session, database)),
             node_list=node_source.node_list,
             source=node_source.source,
             load_nailgun_data=node_source.load_nailgun_data,
@@ -266,6 +268,7 @@ class SyncJob:
         if failures := self.optional_steps.failures:
             with self.optional_steps.attempt(Step.FINDINGS), closing(self._session.open_database()) as database:
                 record_internal_errors(FindingStore(database, self._session.clock), self._options.environment, failures)
+                store_status(self._session, database, self._options.environment)
 
     def _summarize_deployment(self, report: Report) -> DeploymentSummary | None:
         """Return a summary of which overridden keys are deployed.

@@ -6,11 +6,12 @@ The deployment tracker records which overridden keys have been deployed on each 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
 
-from configdb_sync.api.wiring.deleted_environments import update_status_after_removals
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.status_updates import store_status, update_status
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.editor import WriteAccess
@@ -21,7 +22,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.operations.findings.lifecycle import record_blocked_changes, record_deployments
+from configdb_sync.operations.findings.lifecycle import record_blocked_changes, record_deployments, record_edited_values
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
@@ -82,10 +83,18 @@ def track_changes(
         with log_tracking_errors():
             record_blocked_changes(FindingStore(tracker.database, session.clock), tracker.environment_id, blocked)
 
+    def record_values(files: Collection[tuple[str, str]]) -> None:
+        with log_tracking_errors():
+            record_edited_values(FindingStore(tracker.database, session.clock), tracker.environment_id, files)
+
     with open_tracker(session, storage.environment_id) as tracker:
         changes = ChangeTracker(tracker)
-        with changes.keep_counts_valid(storage.client, session.run_id):
-            yield WriteAccess(check_writable, changes.record, record_blocked)
+        try:
+            with changes.keep_counts_valid(storage.client, session.run_id):
+                yield WriteAccess(check_writable, changes.record, record_blocked, record_values)
+        finally:
+            with OptionalSteps().attempt(Step.STATUS):
+                store_status(session, tracker.database, storage.environment_id)
 
 
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:
@@ -97,11 +106,15 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
     Raises ``StateError`` if the state database cannot be used.
     """
     with open_tracker(session, environment_id) as tracker:
+        stamp = tracker.store.read_stamp()
         try:
             _refresh(session, tracker)
         except ConfigDBSyncError as error:
             tracker.mark_unknown()
             return tracker.summarize(error.message)
+        finally:
+            if tracker.store.read_stamp() != stamp:
+                update_status(session, environment_id)
         summary = tracker.summarize()
         record_deployments(FindingStore(tracker.database, session.clock), environment_id, summary)
         return summary
@@ -115,5 +128,5 @@ def _refresh(session: Session, tracker: DeploymentTracker) -> None:
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
         raise build_no_nailgun_error(session.settings)
-    with nailgun, update_status_after_removals(session, tracker.database, tracker.environment_id):
+    with nailgun:
         tracker.refresh(nailgun, RolloutJournal(tracker.database, tracker.environment_id).find_own_transaction)

@@ -126,11 +126,13 @@ class WriteAccess(NamedTuple):
             was lost or the tenant registry forbids it.
         record_nodes: See ``ChangeTracker.record``.
         record_blocked: Called with all changes that are blocked on any node, whenever that set may have changed.
+        record_values: Called with the ``(node ID, data source)`` pairs whose uploaded values were edited in ConfigDB.
     """
 
     check_writable: Callable[[str], None]
     record_nodes: Callable[[Mapping[str, ChangedNode], Collection[str] | None, bool], None]
     record_blocked: Callable[[BlockedChanges], None]
+    record_values: Callable[[Collection[tuple[str, str]]], None] = lambda _files: None
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,7 +6,7 @@ An edit is previewed, written and recorded in the history. The rules are then re
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -195,8 +195,20 @@ class RawEditor(RawDocuments):
         """
         result = self._change_rules_and_log_edits(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in written_edits)
+        self._record_edited_values(written_edits, {node.levels: node.id for node in nodes})
         errors = self.editor.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
         return replace(result, errors=(*result.errors, *errors))
+
+    def _record_edited_values(self, edits: Sequence[DocumentEdit], ids_by_levels: Mapping[LevelPath, str]) -> None:
+        """Report the nodes whose files differ from their edited values, until a sync uploads the files again (S8)."""
+        addresses = (edit.address for edit in edits if edit.kind != OVERRIDES and edit.before != edit.after)
+        files = [
+            (ids_by_levels[address.levels], address.data_source)
+            for address in addresses
+            if address.levels in ids_by_levels
+        ]
+        if files and self.editor.access is not None:
+            self.editor.access.record_values(files)
 
     def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
         """Store one edit, and remove the written blocks from the node's ledger of rendered blocks."""

@@ -154,5 +154,5 @@ class RunSession:
         self._update_status()
 
     def _update_status(self) -> None:
-        with self.run.optional_steps.guard(Step.STATUS):
+        with self.run.optional_steps.attempt(Step.STATUS):
             self.run.owners.mark_run_finished(self.run.options.environment)

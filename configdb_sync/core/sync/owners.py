@@ -29,7 +29,7 @@ class Owners(Protocol):
         """Set the status of the environment's data sources to BUILD."""
 
     def mark_run_finished(self, environment: int) -> None:
-        """Set the status of each data source to ACTIVE or ERROR, depending on the run's outcome."""
+        """Update the status of each data source, after the run's results have been recorded."""
 
 
 class NoOwners:

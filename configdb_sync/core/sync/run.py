@@ -141,7 +141,7 @@ class Run(RunInputs):
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         context.remote.register_with_owners()
         context.remote.store_secret_fields()
-        with self.optional_steps.guard(Step.STATUS):
+        with self.optional_steps.attempt(Step.STATUS):
             self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
 
@@ -218,7 +218,12 @@ class Run(RunInputs):
         Call this after the sync's last write to ConfigDB.
         """
         reports = [report for report in progress.reports if report.plan.inventory_node]
-        checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
+        checks = {
+            report.plan.node: KeyCheck(
+                frozenset(key for key, _ in report.pending_keys), pending_sources=report.pending_keys
+            )
+            for report in reports
+        }
         checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
         has_failed_write = any(len(report.problems) > len(report.plan.problems) for report in reports)
         is_complete = progress.fatal_error is None and not has_failed_write and not self.optional_steps.failures

@@ -129,6 +129,7 @@ NODES = sa.Table(
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("fqdn", sa.Text, nullable=False),
     sa.Column("run", sa.Text, nullable=False),
+    sa.Column("unchecked", sa.Boolean, nullable=False, server_default=sa.false()),
 )
 
 REMOVED_NODES = sa.Table(

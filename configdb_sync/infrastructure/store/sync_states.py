@@ -1,7 +1,6 @@
-"""The sync states of an environment's data sources, derived from the sync history (S2, S8).
+"""The result of each file's last sync or check, which is part of the evidence for the status (S8).
 
-``read_source_states`` returns one overall state per data source. ``read_matrix`` returns the *sync matrix*, a table of
-states with one row per node and one column per data source.
+``read_matrix`` returns the *sync matrix*, a table of results with one row per node and one column per data source.
 """
 
 from __future__ import annotations
@@ -17,91 +16,52 @@ from typing import NamedTuple
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import DIED, FAILED, IS_WAITING, RUNNING, Problem, RunStore, StoredRun
-from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES
+from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES, RUNS
 
-_MAX_PROBLEMS_LISTED = 3
 _MAX_RUNS_SEARCHED = 20
 """The number of recent runs to search when looking for a node's last sync."""
 
 
 class SyncState(Enum):
-    """Whether the files and ConfigDB agree (ACTIVE), are being synced (BUILD), or failed to sync (ERROR)."""
+    """Whether a file is waiting for a running sync, or passed or failed its last sync or check."""
 
-    BUILD = "BUILD"
-    ACTIVE = "ACTIVE"
-    ERROR = "ERROR"
-
-
-@dataclass(frozen=True)
-class SourceState:
-    """A data source's state. ``details`` describes the active sync or the problems, and contains no secrets."""
-
-    state: SyncState
-    details: str = ""
+    SYNCING = "syncing"
+    PASSED = "passed"
+    FAILED = "failed"
 
 
-def read_source_states(database: Database, run_store: RunStore, environment_id: int) -> dict[str, SourceState]:
-    """Return the state of every data source that has a sync record or an open problem.
+def read_unchecked_ids(database: Database, environment_id: int) -> frozenset[str]:
+    """Return the IDs of the synced nodes that their last sync or check had to skip."""
+    query = sa.select(NODES.c.node).where(NODES.c.environment == environment_id, NODES.c.unchecked)
+    return database.read(lambda connection: frozenset(connection.scalars(query)))
 
-    The first matching state applies:
 
-    - BUILD: A sync is running.
-    - ERROR: The last sync crashed, or the data source could not be synced on at least one node.
-    - ACTIVE: All other cases.
-    """
-    active_run = run_store.find_running(environment_id)
-    _, documents, problems = database.read(
-        lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
+def save_unchecked_ids(database: Database, environment_id: int, skipped_ids: set[str], examined_ids: set[str]) -> None:
+    """Record which nodes a sync or a check has skipped, and which it has examined. Other nodes are not affected."""
+    old_ids = read_unchecked_ids(database, environment_id)
+    if changed_ids := (skipped_ids - old_ids) | (examined_ids & old_ids):
+        is_changed = sa.and_(NODES.c.environment == environment_id, NODES.c.node.in_(changed_ids))
+        statement = sa.update(NODES).where(is_changed).values(unchecked=NODES.c.node.in_(skipped_ids))
+        database.write(lambda connection: connection.execute(statement))
+
+
+def clear_failures(database: Database, last_run: StoredRun, node_ids: Collection[str]) -> None:
+    """Forget that ``last_run`` or an earlier sync failed or died on these nodes. The run history is kept."""
+    run_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == last_run.environment)
+    is_later = RUNS.c.number > last_run.number
+    problems = sa.delete(OPEN_PROBLEMS).where(
+        OPEN_PROBLEMS.c.environment == last_run.environment,
+        OPEN_PROBLEMS.c.node.in_(node_ids),
+        OPEN_PROBLEMS.c.run.not_in(run_ids.where(is_later)),
     )
-    node_ids_by_data_source = _group_nodes_by_data_source(documents, problems)
-    if active_run is not None:
-        building = SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
-        return dict.fromkeys(node_ids_by_data_source, building)
-
-    removed_ids = RemovedNodeStore(database, environment_id).load()
-    last_dead_ids = {run.id for run in run_store.list_recent(environment_id, limit=1) if run.outcome == DIED}
-    dead_runs = {node: run for node, run in run_store.get_awaited_runs(environment_id).items() if run.outcome == DIED}
-    states = {}
-    for data_source, known_ids in node_ids_by_data_source.items():
-        node_ids = known_ids - removed_ids
-        # A killed sync remains an error for the nodes that it did not process, even after a later sync of other nodes.
-        dead_run_ids = last_dead_ids | {dead_runs[node_id].id for node_id in node_ids & dead_runs.keys()}
-        problem_texts = [f"run {run_id} died" for run_id in sorted(dead_run_ids)]
-        for node_id in sorted(node_ids & problems.keys(), key=natural_sort_key):
-            # A problem without a data source affects the whole node, so it applies to all of the node's data sources.
-            messages = [problem.message for problem in problems[node_id] if problem.data_source in {data_source, None}]
-            problem_texts += [f"node {node_id}: {message}" for message in messages]
-        states[data_source] = _build_source_state(problem_texts)
-    return states
-
-
-def _group_nodes_by_data_source(
-    documents: Mapping[str, Collection[str]], problems: Mapping[str, Sequence[Problem]]
-) -> dict[str, set[str]]:
-    """Map each data source, in sorted order, to the IDs of the nodes that have a sync record or a problem for it."""
-    node_ids_by_data_source: dict[str, set[str]] = defaultdict(set)
-    for node_id, data_sources in documents.items():
-        for data_source in data_sources:
-            node_ids_by_data_source[data_source].add(node_id)
-    for node_id, node_problems in problems.items():
-        for problem in node_problems:
-            if problem.data_source is not None:
-                node_ids_by_data_source[problem.data_source].add(node_id)
-    return dict(sorted(node_ids_by_data_source.items()))
-
-
-def _build_source_state(problem_texts: Sequence[str]) -> SourceState:
-    if not problem_texts:
-        return SourceState(SyncState.ACTIVE)
-    details = "; ".join(problem_texts[:_MAX_PROBLEMS_LISTED])
-    if len(problem_texts) > _MAX_PROBLEMS_LISTED:
-        details += f" ... ({len(problem_texts)})"
-    return SourceState(SyncState.ERROR, shorten_message(details))
+    waits = sa.delete(RUN_NODES).where(
+        IS_WAITING, RUN_NODES.c.node.in_(node_ids), RUN_NODES.c.run.in_(run_ids.where(~is_later))
+    )
+    database.write(lambda connection: (connection.execute(problems), connection.execute(waits)))
 
 
 class NodeRow(NamedTuple):
@@ -148,8 +108,8 @@ class MatrixInput:
 def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
     """Return a value that callers can compare to detect changes to an environment's per-node sync states.
 
-    The value is cheap to compute. Only syncs and node removals affect the states, so the value consists of the latest
-    sync run, its progress, the removed nodes, and the row counts of the underlying tables.
+    The value is cheap to compute. It consists of the latest sync run, its progress, the removed nodes, and the row
+    counts of the underlying tables.
     """
     latest_runs = run_store.list_recent(environment_id, limit=1)
     count_queries = [
@@ -158,7 +118,10 @@ def read_matrix_version(database: Database, run_store: RunStore, environment_id:
     ]
     latest_run_id = latest_runs[0].id if latest_runs else ""
     selected_count = sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id)
-    count_queries += [selected_count, selected_count.where(IS_WAITING)]
+    is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
+    unfinished_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == environment_id, is_unfinished)
+    waiting_count = sa.select(sa.func.count()).where(RUN_NODES.c.run.in_(unfinished_ids), IS_WAITING)
+    count_queries += [selected_count, waiting_count]
     query = sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
     removed_ids = RemovedNodeStore(database, environment_id).load()
     return (*latest_runs, removed_ids, *database.read(lambda connection: tuple(connection.execute(query).one())))
@@ -197,10 +160,10 @@ def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collect
 
     The first matching state applies:
 
-    - BUILD: The node is waiting for a running sync.
-    - ERROR: The node's last sync crashed before it reached the node.
-    - ERROR: The node's last sync failed, either for this data source or for the whole node.
-    - ACTIVE: All other cases.
+    - SYNCING: The node is waiting for a running sync.
+    - FAILED: The node's last sync crashed before it reached the node.
+    - FAILED: The node's last sync failed, either for this data source or for the whole node.
+    - PASSED: All other cases.
     """
     data_source_names = set(data_sources)
     data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}
@@ -213,8 +176,8 @@ def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collect
     def compute_states(
         documents: tuple[str, ...], failed_sources: frozenset[str | None], node_state: SyncState | None
     ) -> _States:
-        states: dict[str | None, SyncState] = dict.fromkeys(documents, SyncState.ACTIVE)
-        states.update(dict.fromkeys(failed_sources, SyncState.ERROR))
+        states: dict[str | None, SyncState] = dict.fromkeys(documents, SyncState.PASSED)
+        states.update(dict.fromkeys(failed_sources, SyncState.FAILED))
         if node_state is not None:
             states = dict.fromkeys(states, node_state)
         return tuple(states.get(name) for name in columns)
@@ -242,13 +205,13 @@ def _build_row(
     node_state = None
     if awaited_run := inputs.awaited_runs.get(node_id):
         if awaited_run.outcome == RUNNING:
-            node_state = SyncState.BUILD
+            node_state = SyncState.SYNCING
         else:
-            node_state = SyncState.ERROR
+            node_state = SyncState.FAILED
             problems += (Problem(None, f"run {awaited_run.id} died before it finished syncing this node"),)
     failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
     if node_state is None and None in failed_sources:
-        node_state = SyncState.ERROR
+        node_state = SyncState.FAILED
     states = compute_states(documents, failed_sources, node_state)
     for run, outcomes in inputs.runs:
         if node_id in outcomes:

@@ -20,11 +20,12 @@ from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
-from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import DecisionRequiredError
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
-from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.runs import RunStore, StoredRun
+from configdb_sync.infrastructure.store.sync_states import clear_failures, save_unchecked_ids
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.detection import (
     abbreviate_names,
@@ -83,6 +84,8 @@ def record_sync(run: Run, report: Report) -> None:
 
     store = FindingStore(run.database, run.clock)
     record_removed_nodes(store, environment_id, report.removed_ids)
+    if can_evaluate_nodes(run):
+        _record_skipped_nodes(store, environment_id, [node.plan for node in report.nodes], report.missing_ids)
     if synced_ids:
         record_existence(store, environment_id)
     unsafe_digest = None if options.is_narrowed else report.unsafe_digest
@@ -135,6 +138,30 @@ def record_check(
     was_rechecked = build_recheck_filter(None if overrides is None else overrides.plan)
     must_stay_open = overrides.must_stay_open if overrides is not None and has_evaluated_nodes else _needs_files
     store.save(environment_id, findings, lambda finding: was_rechecked(finding) and not must_stay_open(finding))
+
+
+def record_checked_nodes(store: FindingStore, plan: Plan, last_run: StoredRun | None) -> None:
+    """Record the nodes that a watch cycle skipped, and clear the sync failures of those that match ConfigDB (S8).
+
+    A node that still needs a change keeps its failure, because a plan cannot show that a write would succeed.
+    """
+    _record_skipped_nodes(store, plan.environment, plan.nodes, plan.missing_ids)
+    if last_run is not None:
+        matching_ids = [node.node for node in plan.nodes if not (node.is_skipped or node.problems or node.has_changes)]
+        clear_failures(store.database, last_run, matching_ids)
+
+
+def _record_skipped_nodes(
+    store: FindingStore, environment_id: int, nodes: Collection[NodePlan], missing_ids: Collection[str]
+) -> None:
+    skipped_ids = {*missing_ids, *(node.node for node in nodes if node.is_skipped)}
+    save_unchecked_ids(store.database, environment_id, skipped_ids, {node.node for node in nodes} - skipped_ids)
+
+
+def record_edited_values(store: FindingStore, environment_id: int, files: Iterable[tuple[str, str]]) -> None:
+    """Open a ``pending`` finding for each ``(node ID, data source)`` whose values were edited in ConfigDB (S8)."""
+    findings = [Finding(environment_id, FindingKind.PENDING, "differs from ConfigDB", *file, count=0) for file in files]
+    store.save(environment_id, findings, lambda _: False)
 
 
 def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:

@@ -64,15 +64,12 @@ class StatusExport:
     @property
     def exit_code(self) -> ExitCode:
         """``PARTIAL`` if an environment failed, ``DRIFT`` if there are findings or pending keys, otherwise ``OK``."""
-        if any(map(_has_failed, self.environments)) or any(obstacle.has_failed for obstacle in self.obstacles):
+        statuses = {environment.status for environment in self.environments}
+        has_failed_run = any(entry.has_failed_run and entry.status != "DELETED" for entry in self.environments)
+        if "ERROR" in statuses or has_failed_run or any(obstacle.has_failed for obstacle in self.obstacles):
             return ExitCode.PARTIAL
         has_findings = any(environment.finding_count for environment in self.environments)
         return ExitCode.DRIFT if has_findings or any(keys.pending for keys in self.progress.values()) else ExitCode.OK
-
-
-def _has_failed(environment: EnvironmentStatus) -> bool:
-    has_error = environment.status == "ERROR" or bool(environment.nodes.failed)
-    return environment.status != "DELETED" and (environment.has_failed_run or has_error)
 
 
 def _iter_obstacles(registry: Registry, run_store: RunStore) -> Iterator[Obstacle]:

@@ -29,7 +29,7 @@ _BACKGROUND_WAIT_SECONDS = 0.5
 _SUMMARY_CACHE_SECONDS = 10
 _UNLISTED_CACHE_SECONDS = 300
 """How long key states are cached if the server cannot list overrides. A new raw override may take this long to show."""
-_STATES_BY_STATUS: dict[SyncState | None, State] = {SyncState.ERROR: State.FAILED, SyncState.BUILD: State.SYNCING}
+_STATES_BY_RESULT: dict[SyncState | None, State] = {SyncState.FAILED: State.FAILED, SyncState.SYNCING: State.SYNCING}
 FILE_STATES = (State.FAILED, State.SYNCING, State.PENDING, State.DRIFTED, State.SYNCED, State.UNKNOWN, State.CURRENT)
 """The states that a file can be in, the most urgent first."""
 
@@ -143,7 +143,7 @@ def compute_file_states(
             known_states[finding.node, finding.data_source].add(State.PENDING)
 
     def compute_states(node_id: str, source: str, status: SyncState | None) -> tuple[State, ...]:
-        all_states = {*known_states.get((node_id, source), ()), _STATES_BY_STATUS.get(status)}
+        all_states = {*known_states.get((node_id, source), ()), _STATES_BY_RESULT.get(status)}
         states = tuple(state for state in FILE_STATES if state in all_states)
         if states or status is None:  # An override may be pending for a file that does not exist yet.
             return states

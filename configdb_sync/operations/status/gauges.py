@@ -13,17 +13,22 @@ import sqlalchemy as sa
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RUNNING, RunStore
-from configdb_sync.infrastructure.store.sync_states import read_matrix
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
 from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import DELETED, SKIPPED, FindingCounts, FindingStore, WatchRound
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.overview import summarize_nodes
-from configdb_sync.operations.status.queries import collect_watch_problems
+from configdb_sync.operations.status.publisher import publish_status
+from configdb_sync.operations.status.queries import list_environments, read_node_matrix
+from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.status import Status
 
 GAUGES = {
+    "status": "1 for the current status of the environment, and 0 for the other statuses",
     "last_run_timestamp_seconds": "Start time of the last finished run",
     "last_run_success": "Whether the last finished run succeeded",
     "last_run_nodes_failed": "Nodes that failed in the last finished run",
@@ -53,7 +58,7 @@ GAUGES = {
     ),
 }
 """The help text of each gauge, by name without the prefix ``configdb_sync_``."""
-_EXTRA_LABELS = {"findings": ("kind",), "failed_value_info": ("key", "details")}
+_EXTRA_LABELS = {"status": ("status",), "findings": ("kind",), "failed_value_info": ("key", "details")}
 
 
 def render_gauges(database: Database, clock: Clock) -> bytes:
@@ -85,6 +90,8 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
     deleted_environments = finding_store.list_deleted()
     for environment_id in sorted({*run_store.list_environments(), *rounds_by_environment}):
         labels = [str(environment_id), home_tenants.get(environment_id, "")]
+        history = StatusHistory(database, clock)
+        yield from _iter_status_samples(history, environment_id, labels)
         if environment_id in deleted_environments:
             if deleted_environments[environment_id] == DELETED:
                 yield "findings", [*labels, FindingKind.ENVIRONMENT_DELETED.value], 1
@@ -97,7 +104,9 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
             yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
         findings = finding_store.list_open(environment_id)
-        matrix = read_matrix(database, run_store, environment_id, (), collect_watch_problems(findings))
+        matrix, _ = read_node_matrix(
+            history, Registry(database).read_owned_definition_ids(environment_id), environment_id, findings
+        )
         nodes = summarize_nodes(matrix, findings)
         for finding in findings:
             if finding.kind is FindingKind.VALUE_FAILED:
@@ -115,6 +124,18 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
         if counts_by_kind or environment_id in rounds_by_environment:
             for kind in FindingKind:
                 yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
+
+
+def _iter_status_samples(
+    history: StatusHistory, environment_id: int, labels: list[str]
+) -> Iterator[tuple[str, list[str], float]]:
+    """Yield an environment's status. It is updated first, because a sync that died could not do that."""
+    with OptionalSteps().attempt(Step.STATUS):
+        publish_status(history, environment_id)
+    page = history.database.read(lambda connection: list_environments(connection, None, 1, environment_id))
+    for current_status, _ in (environment.status for environment in page.items):
+        if current_status is not None:
+            yield from (("status", [*labels, status.name], int(status is current_status)) for status in Status)
 
 
 def _iter_key_samples(counts: DeploymentCounts) -> Iterator[tuple[str, int]]:

@@ -58,7 +58,7 @@ class StatusHistory:
 
     database: Database
     clock: Clock
-    default_levels: tuple[tuple[str, str], ...]
+    default_levels: tuple[tuple[str, str], ...] = ()
     cache: VersionedCache = field(default_factory=VersionedCache, repr=False, compare=False)
     progress_cache: VersionedCache = field(default_factory=VersionedCache, repr=False, compare=False)
     """A separate cache for key states, so that other queries cannot evict these expensive entries."""

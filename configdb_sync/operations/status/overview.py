@@ -9,11 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from datetime import timedelta
 
-from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.basics.common.wording import format_count
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
-from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind, StoredFinding
+from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.file_states import compute_file_states
 from configdb_sync.operations.status.representations import FileStates, NodeSummary
@@ -46,19 +44,3 @@ def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iter
         drifted=[node_id for node_id, states in states_by_node.items() if State.DRIFTED in states],
         edited=[node_id for node_id in states_by_node if node_id in edited_ids],
     )
-
-
-def describe_failures(matrix: SyncMatrix, findings: Iterable[Finding]) -> str | None:
-    """Return a one-line description of the first failed node, or None if no node failed.
-
-    Stopped services and interrupted rollouts take precedence over sync failures (U37).
-    """
-    messages = {finding.node: finding.text for finding in findings if finding.kind in JOURNAL_KINDS}
-    for row in matrix.rows:
-        if row.problems:
-            messages.setdefault(row.node, row.problems[0].message)
-    if not messages:
-        return None
-    (node_id, message), *rest = messages.items()
-    others = f" (and {format_count(len(rest), 'more node')})" if rest else ""
-    return shorten_message(f"node {node_id}{others}: {message}")

@@ -19,7 +19,6 @@ from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import (
     NodeRow,
     SyncMatrix,
-    SyncState,
     read_matrix,
     read_matrix_version,
 )
@@ -27,7 +26,7 @@ from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenants.queries import Page, build_page
 from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, Resource, parse_holding, parse_resource
-from configdb_sync.tenants.status import StatusCounts
+from configdb_sync.tenants.status import StatusCounts, StatusUpdate, join_details, rank_status
 
 TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
 MAX_LISTED_CHANGES = 200
@@ -45,6 +44,15 @@ class EnvironmentHoldings:
     def counts(self) -> StatusCounts:
         """The number of data sources in each status, summed over the environment's tenants."""
         return sum((holding.counts for holding in self.holdings.values()), StatusCounts())
+
+    @property
+    def status(self) -> StatusUpdate:
+        """The worst status that any tenant sees for the environment, and the details that the tenants see (S1)."""
+        holdings = sorted(self.holdings.items(), key=lambda item: -rank_status(item[1].status))
+        _, worst = holdings[0]
+        if len(holdings) == 1:
+            return worst.status, worst.details
+        return worst.status, join_details([f"tenant {name}: {part.details}" for name, part in holdings if part.details])
 
 
 @dataclass(frozen=True)
@@ -139,18 +147,10 @@ def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Proble
     return dict(problems)
 
 
-def filter_rows(rows: Sequence[NodeRow], node_text: str | None, status: str | None) -> Sequence[NodeRow]:
-    """Filter the node rows by name and status.
-
-    A node matches if its ID or FQDN contains ``node_text`` and one of its data sources has the given ``status``.
-    """
-    if node_text:
-        text = node_text.casefold()
-        rows = [row for row in rows if text in row.node.casefold() or text in (row.fqdn or "").casefold()]
-    if status:
-        state = None if status == "null" else SyncState(status)
-        rows = [row for row in rows if state in row.states]
-    return rows
+def filter_rows(rows: Sequence[NodeRow], node_text: str | None) -> Sequence[NodeRow]:
+    """Return the rows of the nodes whose ID or FQDN contains ``node_text``."""
+    text = (node_text or "").casefold()
+    return [row for row in rows if text in row.node.casefold() or text in (row.fqdn or "").casefold()]
 
 
 def list_version_changes(

@@ -12,6 +12,7 @@ import contextlib
 import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import islice
 from typing import TypeVar
 
@@ -19,6 +20,7 @@ import msgspec
 
 from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.configdb.client.model import DocumentAddress
@@ -36,6 +38,7 @@ from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.operations.findings.model import Finding, group_findings
 from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
 from configdb_sync.operations.status import environment_lists, overview, queries, representations
+from configdb_sync.operations.status.decision import Decision
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.effective_leaves import list_leaves, read_levels, restrict_overrides
 from configdb_sync.operations.status.errors import StatusNotFoundError
@@ -56,10 +59,12 @@ from configdb_sync.operations.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
+from configdb_sync.operations.status.publisher import publish_status, read_decision
 from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.operations.status.representations import (
     EnvironmentPage,
     FileStates,
+    FileStatuses,
     FindingPage,
     HistoryView,
     KeyMatchItem,
@@ -85,6 +90,7 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Page, build_document_address, build_page
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.representations import DataSourceView, build_data_source_view
+from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.urls import build_next_url
 
@@ -127,6 +133,7 @@ class _EnvironmentFiles:
     matrix: SyncMatrix
     addresses: Addresses
     states_by_node: dict[str, FileStates]
+    statuses_by_node: dict[str, FileStatuses]
     roles_by_node: dict[str, tuple[str, ...]]
     overridden_ids: set[str]
     document_counts: dict[str, int]
@@ -144,7 +151,7 @@ class StatusReader:
 
     Attributes:
         documents: Provides access to ConfigDB. If None, only the state database is read.
-        drivers: The drivers that refresh the stored status. If None, the status is returned as stored.
+        drivers: The drivers that refresh the stored status. If None, only the ``sync`` driver's decision is stored.
         always_wait: Whether to wait until the overrides of a large environment have been read. If false, the file
             states are reported as "unknown" in the meantime.
     """
@@ -164,7 +171,10 @@ class StatusReader:
     def list_environments(self, query: NumberedPageQuery) -> EnvironmentPage:
         """Return a page of environments with their last runs. Environments removed by ``node forget`` are omitted."""
         limit = self.limits.select_page_size(query.limit)
-        page = self.registry.read(lambda connection: queries.list_environments(connection, query.marker, limit))
+        list_page = partial(queries.list_environments, marker=query.marker, limit=limit)
+        for environment in self.registry.read(list_page).items:
+            self._refresh_status(environment.environment_id)
+        page = self.registry.read(list_page)
         last_runs = self._read_last_runs([environment.environment_id for environment in page.items])
         deleted = self._findings.list_deleted()
         environments = [
@@ -198,26 +208,31 @@ class StatusReader:
             last_run,
             len(findings),
             nodes=nodes,
-            failure_details=overview.describe_failures(matrix, findings),
             is_deleted=is_deleted,
         )
 
     def get_matrix(self, environment_id: int, query: MatrixQuery) -> MatrixResult:
         """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
         limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
-        is_fresh = self._poll_status_drivers(environment_id)
+        is_fresh = self._refresh_status(environment_id)
         files = self._read_files(environment_id)
 
         def build_page_rows() -> tuple[list[MatrixRow], str | None]:
             rows = [
                 row
-                for row in queries.filter_rows(files.matrix.rows, query.node, query.status)
+                for row in queries.filter_rows(files.matrix.rows, query.node)
+                if query.status is None or query.status in {name or "null" for name in files.statuses_by_node[row.node]}
                 if query.state is None or query.state in files.node_states[row.node]
             ]
             rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
             page = _paginate(rows, query.marker, limit, lambda row: row.node)
             items = representations.build_matrix_rows(
-                page.items, files.addresses, files.overridden_ids, files.states_by_node, files.roles_by_node
+                page.items,
+                files.addresses,
+                files.overridden_ids,
+                files.states_by_node,
+                files.roles_by_node,
+                statuses_by_node=files.statuses_by_node,
             )
             return items, page.marker
 
@@ -254,7 +269,12 @@ class StatusReader:
         if stored_row is None:
             raise StatusNotFoundError(f"node not found in environment {environment_id}")
         (row,) = representations.build_matrix_rows(
-            [stored_row], files.addresses, files.overridden_ids, files.states_by_node, files.roles_by_node
+            [stored_row],
+            files.addresses,
+            files.overridden_ids,
+            files.states_by_node,
+            files.roles_by_node,
+            statuses_by_node=files.statuses_by_node,
         )
         owners = files.owners
         file_items = [
@@ -493,14 +513,15 @@ class StatusReader:
         return next((node for node in nodes if node.levels[-1:] == address.levels[-1:]), None)
 
     def _build_document_view(self, owner: SourceOwner, address: DocumentAddress) -> DataSourceView:
-        """Return a data source with its status. If ``address`` refers to a node, only that node's errors count."""
+        """Return a data source with its status. If ``address`` refers to a node, the status is that of its file."""
         view = build_data_source_view(owner.tenant, owner.resource)
-        if view.status != "ERROR" or (node := self._find_node(address)) is None:
+        if not view.status_details or owner.resource.is_set_by_driver or (node := self._find_node(address)) is None:
             return view
         _, matrix, _ = self._read_matrix(address.env)
-        problems = (problem for row in matrix.rows if row.node == node.id for problem in row.problems)
-        details = "; ".join(problem.message for problem in problems if problem.data_source in {None, view.name})
-        return msgspec.structs.replace(view, status="ERROR" if details else "ACTIVE", status_details=details or None)
+        column = matrix.data_sources.index(view.name)
+        state = next((row.states[column] for row in matrix.rows if row.node == node.id), None)
+        status, details = read_decision(self.history, address.env).get_file_status(node.id, view.name, state)
+        return msgspec.structs.replace(view, status=format_status(status), status_details=details)
 
     def _read_matrix(
         self, environment_id: int, findings: Sequence[Finding] | None = None
@@ -527,11 +548,13 @@ class StatusReader:
                 matrix, matrix_version
             )
         addresses = self.history.get_addresses(environment_id, get_client, matrix_version)
-        cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings)
+        decision = read_decision(self.history, environment_id)
+        cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings, decision)
 
         def build() -> _EnvironmentFiles:
             states_by_node = compute_file_states(matrix, progress.key_states, findings)
             node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
+            statuses_by_node = {row.node: _list_file_statuses(decision, matrix, row) for row in matrix.rows}
             nodes: dict[str, Node] = {}
             # The version is None if ConfigDB is unavailable. In that case, the matrix is built without node roles.
             if progress.cache_version is not None:
@@ -542,9 +565,10 @@ class StatusReader:
                 matrix,
                 addresses,
                 states_by_node,
+                statuses_by_node,
                 {node.id: node.roles for node in nodes.values()},
                 environment_lists.find_overridden_ids(matrix.rows, progress.summaries, addresses),
-                representations.count_documents(matrix.rows),
+                representations.count_documents(statuses_by_node.values()),
                 count_states(states for files in states_by_node.values() for states in files),
                 node_states,
                 count_states(node_states.values()),
@@ -590,9 +614,11 @@ class StatusReader:
         ]
         return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]
 
-    def _poll_status_drivers(self, environment_id: int) -> bool:
+    def _refresh_status(self, environment_id: int) -> bool:
         """Refresh the environment's status from the status drivers, and return whether all drivers responded."""
         if self.drivers is None:
+            with OptionalSteps().attempt(Step.STATUS):
+                publish_status(self.history, environment_id)
             return True
         owner_ids = self._list_owner_ids(environment_id)
         # Build a list, so that all() cannot stop before every tenant has been refreshed.
@@ -630,6 +656,11 @@ class StatusReader:
     def _build_run_items(self, runs: Sequence[StoredRun]) -> list[RunItem]:
         failure_counts = self.history.runs.count_failed_nodes([run.id for run in runs])
         return [representations.build_run_item(run, failure_counts.get(run.id, 0)) for run in runs]
+
+
+def _list_file_statuses(decision: Decision, matrix: SyncMatrix, row: NodeRow) -> FileStatuses:
+    files = zip(matrix.data_sources, row.states, strict=True)
+    return tuple(format_status(decision.get_file_status(row.node, *file)[0]) for file in files)
 
 
 def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:

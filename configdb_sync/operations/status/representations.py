@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
-from functools import cache
 from typing import Literal
 
 import msgspec
@@ -20,8 +19,8 @@ from configdb_sync.core.overrides.tracking.progress import KeyProgress
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.sync.report.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
-from configdb_sync.infrastructure.store.runs import DIED, RUNNING, RunNode, StoredRun
-from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncState
+from configdb_sync.infrastructure.store.runs import RUNNING, RunNode, StoredRun
+from configdb_sync.infrastructure.store.sync_states import NodeRow
 from configdb_sync.operations.findings.model import StoredFinding
 from configdb_sync.operations.findings.store import WatchRound
 from configdb_sync.operations.status.effective_leaves import Leaf
@@ -33,6 +32,8 @@ from configdb_sync.tenants.urls import build_url, quote_path
 
 FileStates = tuple[tuple[State, ...], ...]
 """The states of a node's files, with one tuple per matrix column. A tuple is empty if the node has no such file."""
+FileStatuses = tuple[StatusName | None, ...]
+"""The statuses of a node's files, with one entry per matrix column."""
 
 
 class RunItem(Body, kw_only=True):
@@ -434,24 +435,17 @@ def build_environment_status(
     finding_count: int,
     *,
     nodes: NodeSummary,
-    failure_details: str | None,
     is_deleted: bool,
 ) -> EnvironmentStatus:
-    """Return the status of an environment. ``failure_details`` describes its failed nodes, if there are any."""
+    """Return the stored status of an environment, which is labeled DELETED if Fuel has deleted it."""
     environment_id, counts = environment.environment_id, environment.counts
     url = build_environment_url(environment_id)
-    status, details = format_status(counts.status), counts.details or "no node files synced"
-    if status == "BUILD" and last_run is not None and last_run.outcome == DIED:
-        # A killed sync leaves the status BUILD in the tenant registry. The tenant service corrects the status, but that
-        # service may not be running.
-        status, details = "ERROR", f"run {last_run.id} died"
-    if failure_details and status != "BUILD":  # The tenant registry records only the failures found by syncs.
-        status, details = "ERROR", failure_details
+    status, details = environment.status
     return EnvironmentStatus(
         environment=environment_id,
         name=name,
-        status="DELETED" if is_deleted else status,
-        status_details="deleted in Fuel" if is_deleted else details,
+        status="DELETED" if is_deleted else format_status(status),
+        status_details="deleted in Fuel" if is_deleted else details or "no node files synced",
         data_source_count=counts.size,
         tenants=[
             TenantShare(
@@ -561,12 +555,10 @@ def build_matrix_rows(
     overridden_ids: Collection[str],
     states_by_node: Mapping[str, FileStates],
     roles_by_node: Mapping[str, tuple[str, ...]],
+    *,
+    statuses_by_node: Mapping[str, FileStatuses],
 ) -> list[MatrixRow]:
     """Return the rows of the node status table, one per node."""
-
-    @cache  # Most rows have the same states.
-    def format_states(states: tuple[SyncState | None, ...]) -> tuple[str | None, ...]:
-        return tuple(None if state is None else state.value for state in states)
 
     def resolve_level(row: NodeRow) -> dict[str, str] | None:
         levels = addresses.resolve_node(row.node, row.fqdn)
@@ -578,7 +570,7 @@ def build_matrix_rows(
             fqdn=row.fqdn,
             roles=roles_by_node.get(row.node, ()),
             level=resolve_level(row),
-            statuses=format_states(row.states),
+            statuses=statuses_by_node[row.node],
             states=states_by_node[row.node],
             run=row.run,
             run_started_at=row.time,
@@ -592,10 +584,10 @@ def build_matrix_rows(
     ]
 
 
-def count_documents(rows: Iterable[NodeRow]) -> dict[str, int]:
+def count_documents(rows: Iterable[FileStatuses]) -> dict[str, int]:
     """Return the number of documents in each status, most urgent first."""
-    counts = Counter(state for row in rows for state in row.states)
-    return {state.value: counts[state] for state in (SyncState.ERROR, SyncState.BUILD, SyncState.ACTIVE)}
+    counts = Counter(status for row in rows for status in row)
+    return {"ERROR": counts["ERROR"], "BUILD": counts["BUILD"], "ACTIVE": counts["ACTIVE"]}
 
 
 def build_round_item(watch_round: WatchRound) -> WatchRoundItem:

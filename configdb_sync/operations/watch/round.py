@@ -41,7 +41,12 @@ from configdb_sync.operations.findings.detection import (
     get_findings_exit_code,
     is_unreadable,
 )
-from configdb_sync.operations.findings.lifecycle import can_evaluate_nodes, record_check, record_removed_nodes
+from configdb_sync.operations.findings.lifecycle import (
+    can_evaluate_nodes,
+    record_check,
+    record_checked_nodes,
+    record_removed_nodes,
+)
 from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.overrides import OverrideFindings
 from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
@@ -171,6 +176,8 @@ class Watch:
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
         if overrides is not None:
             Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
+            if plan_findings.has_evaluated_nodes:
+                record_checked_nodes(self._store, overrides.plan, last_run)
         record_check(
             self._store, environment_id, findings, overrides, has_evaluated_nodes=plan_findings.has_evaluated_nodes
         )

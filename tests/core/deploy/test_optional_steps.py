@@ -53,7 +53,7 @@ OPTIONAL_FUNCTIONS = {
         "infrastructure.store.runs.RunJournal.record_node",
         "infrastructure.store.runs.RunJournal.finish",
     ],
-    Step.STATUS: ["tenants.task.TaskOwners._store_statuses"],
+    Step.STATUS: ["operations.status.publisher.decide_status"],
     Step.FINDINGS: [
         "core.sync.run.find_missing_ids",
         "api.wiring.runs.record_sync",

@@ -33,6 +33,7 @@ from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, TASKS, format_option_key, open_fuel_cloud
 from tests.support.command_line import CommandLine
 from tests.support.state_machines import run_slow_machine
+from tests.support.statuses import assert_all_views_agree
 from tests.support.uneven_clouds import add_unrelated_files
 
 pytestmark = pytest.mark.slow
@@ -147,6 +148,10 @@ class RolloutMachine(RuleBasedStateMachine):
         for pair, node_ids in self.holders.items():
             returning_ids = self.unchecked_ids & self.former_users[pair]
             assert self.find_users(*pair) | self.find_recipients(*pair) <= node_ids | returning_ids, pair
+
+    @invariant()
+    def assert_statuses_agree(self) -> None:
+        assert_all_views_agree(self.fuel.env.session, self.fuel.cloud.environment_id)
 
     # Commands that change rules. Any of them may refuse.
 

@@ -125,4 +125,4 @@ def test_batch_of_a_living_rollout_is_no_finding(fuel: FuelCloud) -> None:
     seen: list[str] = []
     when_nova_is_down(fuel, lambda: seen.extend([read_doctor(fuel), read_status(fuel)]))
     fuel.env.deploy()
-    assert seen == ["ok", "ACTIVE"]
+    assert seen == ["ok", "BUILD"]

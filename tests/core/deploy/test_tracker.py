@@ -116,6 +116,6 @@ def test_no_number_of_deployed_keys_is_given_after_a_missed_refresh(cloud: Memor
 def test_deployed_key_is_counted_as_pending_once_its_override_changes(cloud: MemoryCloud) -> None:
     cloud.engine.deploy_changes(force=True)
     cloud.refresh()
-    cloud.tracker.record_pending({"1": frozenset({("workers",)})}, None)
+    cloud.tracker.record_pending({"1": frozenset({(("workers",), "astute")})}, None)
     progress = cloud.tracker.summarize().progress
     assert (progress.pending, progress.deployed) == (1, 0)

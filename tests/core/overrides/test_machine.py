@@ -45,6 +45,7 @@ from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import create_nailgun, serve_with_login
 from tests.support.state_machines import run_slow_machine
+from tests.support.statuses import assert_all_views_agree
 from tests.support.uneven_clouds import add_unrelated_files
 
 pytestmark = pytest.mark.slow
@@ -137,6 +138,7 @@ class OverridesMachine(RuleBasedStateMachine):
         now = self.cloud.clock.elapsed
         expected = {node_id: self.model.predict_files(node_id, now) for node_id in self.model.fuel}
         Outputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
+        assert_all_views_agree(self.cloud.env.session, self.cloud.environment_id)
 
     # Operators
 

@@ -21,11 +21,13 @@ from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
     initialize,
+    invariant,
     precondition,
     rule,
     run_state_machine_as_test,
 )
 
+from configdb_sync.api import Workspace
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
@@ -45,6 +47,7 @@ from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.core.sync.helpers import delete_local_records
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
+from tests.support.statuses import assert_all_views_agree
 from tests.support.uneven_clouds import add_unrelated_files
 
 ENV, OTHER_ENV = 5, 6
@@ -104,6 +107,12 @@ class SyncMachine(RuleBasedStateMachine):
         finally:
             self.patch.undo()
             shutil.rmtree(self.directory)
+
+    @invariant()
+    def assert_statuses_agree(self) -> None:
+        with Workspace(self.command_line.state) as workspace:
+            for env in sorted(set(self.env.values())):
+                assert_all_views_agree(workspace.environment(env).session, env)
 
     # The nodes
 

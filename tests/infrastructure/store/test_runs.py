@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
 import pytest
@@ -27,7 +28,9 @@ from configdb_sync.infrastructure.store.runs import (
     RunJournal,
     RunStore,
 )
-from configdb_sync.infrastructure.store.sync_states import SyncState, read_source_states
+from configdb_sync.infrastructure.store.sync_states import read_matrix
+from configdb_sync.operations.status.decision import Evidence, decide_status
+from configdb_sync.tenants.status import Status, StatusUpdate
 from tests.support.clocks import ManualClock
 
 RUN_INFO = RunInfo("req-1", 5, "directory:/x", "ann", "one", 7)
@@ -191,6 +194,12 @@ def test_run_is_found_by_id_prefix(begin_run: BeginRun, run_store: RunStore) -> 
             run_store.find(name)
 
 
+def read_statuses(database: Database, run_store: RunStore) -> dict[str, StatusUpdate]:
+    matrix = read_matrix(database, run_store, 5, ())
+    evidence = Evidence(matrix, matrix.data_sources, has_failed_nodes=any(row.failed for row in matrix.rows))
+    return dict(decide_status(evidence).sources)
+
+
 def test_data_source_state_reflects_active_dead_and_failed_runs(
     begin_run: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
@@ -199,34 +208,29 @@ def test_data_source_state_reflects_active_dead_and_failed_runs(
     for node_id in NODE_IDS:
         RecordStore(store_database, RUN_INFO.source, 5, "req-1").save(node_id, {"astute": record, "globals": record})
 
-    def read_states() -> dict[str, tuple[SyncState, str]]:
-        return {
-            name: (source_state.state, source_state.details)
-            for name, source_state in read_source_states(store_database, run_store, 5).items()
-        }
-
+    read_states = partial(read_statuses, store_database, run_store)
     lease = Lease(store_database, "environment 5", "req-1", "one", clock)
     lease.acquire(0)
     journal = begin_run("req-1")
-    build_state = (SyncState.BUILD, "run req-1 is in progress")
+    build_state = (Status.BUILD, "run req-1 is in progress")
     assert read_states() == {"astute": build_state, "globals": build_state}
     lease.release()
-    assert read_states()["astute"] == (SyncState.ERROR, "run req-1 died")
+    assert read_states()["astute"] == (Status.ERROR, "run req-1 died")
     document_error = errors.DocumentError("broken", data_source="astute")
     finish_run(journal, "req-1", build_node_report("1"), build_node_report("2", document_error), build_node_report("3"))
-    assert read_states() == {"astute": (SyncState.ERROR, "node 2: broken"), "globals": (SyncState.ACTIVE, "")}
+    assert read_states() == {"astute": (Status.ERROR, "node 2: broken"), "globals": (Status.ACTIVE, None)}
     # Only a run that includes node 2 clears its problem.
     finish_run(begin_run("req-2", all_nodes=False), "req-2", build_node_report("1"))
-    assert read_states()["astute"] == (SyncState.ERROR, "node 2: broken")
+    assert read_states()["astute"] == (Status.ERROR, "node 2: broken")
     finish_run(
         begin_run("req-3", all_nodes=False),
         "req-3",
         build_node_report("2"),
         build_node_report("3", errors.NodeError("silent")),
     )
-    assert {state for state, _ in read_states().values()} == {SyncState.ERROR}
+    assert {state for state, _ in read_states().values()} == {Status.ERROR}
     finish_run(begin_run("req-4"), "req-4", *map(build_node_report, NODE_IDS))
-    assert {state for state, _ in read_states().values()} == {SyncState.ACTIVE}
+    assert {state for state, _ in read_states().values()} == {Status.ACTIVE}
 
 
 def test_data_source_is_in_error_until_every_node_of_a_dead_run_is_synced(
@@ -235,11 +239,14 @@ def test_data_source_is_in_error_until_every_node_of_a_dead_run_is_synced(
     RecordStore(store_database, RUN_INFO.source, 5, "req-1").save("2", {"astute": Record("v", ("f",))})
     begin_run("req-1").record_selection(["1", "2"])
     finish_run(begin_run("req-2", all_nodes=False), "req-2", build_node_report("1"))
-    assert read_source_states(store_database, run_store, 5)["astute"].details == "run req-1 died"
+    assert (
+        read_statuses(store_database, run_store)["astute"][1]
+        == "node 2: run req-1 died before it finished syncing this node"
+    )
     journal = begin_run("req-3", all_nodes=False)
     journal.record_selection(["2"])
     finish_run(journal, "req-3", build_node_report("2"))
-    assert read_source_states(store_database, run_store, 5)["astute"].state is SyncState.ACTIVE
+    assert read_statuses(store_database, run_store)["astute"][0] is Status.ACTIVE
 
 
 def test_problems_of_a_removed_node_are_deleted(
@@ -247,9 +254,9 @@ def test_problems_of_a_removed_node_are_deleted(
 ) -> None:
     removed_node = build_node_report("9", errors.DocumentError("broken", data_source="astute"))
     finish_run(begin_run("req-1", all_nodes=False), "req-1", removed_node)
-    assert read_source_states(store_database, run_store, 5)["astute"].state is SyncState.ERROR
+    assert read_statuses(store_database, run_store)["astute"][0] is Status.ERROR
     finish_run(begin_run("req-2"), "req-2", build_node_report("1"))
-    assert read_source_states(store_database, run_store, 5) == {}
+    assert read_statuses(store_database, run_store) == {}
 
 
 def test_aborted_run_is_stored(begin_run: BeginRun, run_store: RunStore) -> None:

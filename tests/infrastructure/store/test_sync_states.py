@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from configdb_sync.infrastructure.store.runs import Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import MatrixInput, SyncMatrix, SyncState, build_matrix
 
-ACTIVE, BUILD, ERROR = SyncState.ACTIVE, SyncState.BUILD, SyncState.ERROR
+PASSED, SYNCING, FAILED = SyncState.PASSED, SyncState.SYNCING, SyncState.FAILED
 
 
 def build_run(run_id: str, outcome: str = "OK") -> StoredRun:
@@ -45,7 +45,7 @@ FQDNS = {"2": "two", "10": None}
 def test_nodes_are_sorted_and_missing_documents_have_no_state() -> None:
     matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, problems={}, runs=[]))
     assert matrix.data_sources == ("astute", "globals")
-    assert get_states(matrix) == {"2": (ACTIVE, ACTIVE), "10": (ACTIVE, None)}
+    assert get_states(matrix) == {"2": (PASSED, PASSED), "10": (PASSED, None)}
     assert [row.node for row in matrix.rows] == ["2", "10"]
     assert (matrix.latest_run, matrix.rows[0].run) == (None, None)
 
@@ -56,22 +56,22 @@ def test_document_problem_affects_one_document_and_node_problem_affects_all() ->
         5, MatrixInput(FQDNS, DOCUMENTS, problems, [(build_run("r1"), {"2": "failed", "10": "failed"})])
     )
     assert matrix.data_sources == ("astute", "globals", "new")
-    assert get_states(matrix) == {"2": (ACTIVE, ERROR, None), "10": (ERROR, None, ERROR)}
+    assert get_states(matrix) == {"2": (PASSED, FAILED, None), "10": (FAILED, None, FAILED)}
     assert [row.failed for row in matrix.rows] == [True, True]
 
 
-def test_active_run_marks_unprocessed_nodes_as_build() -> None:
+def test_active_run_marks_unprocessed_nodes_as_syncing() -> None:
     run = build_run("r2", "RUNNING")
     inputs = MatrixInput(FQDNS, DOCUMENTS, {}, [(run, {"10": "done"}), (build_run("r1"), {"2": "done"})], {"2": run})
     matrix = build_matrix(5, inputs)
-    assert get_states(matrix) == {"2": (BUILD, BUILD), "10": (ACTIVE, None)}
+    assert get_states(matrix) == {"2": (SYNCING, SYNCING), "10": (PASSED, None)}
     assert [row.run for row in matrix.rows] == ["r1", "r2"]
 
 
-def test_dead_run_marks_unprocessed_nodes_as_error() -> None:
+def test_dead_run_marks_unprocessed_nodes_as_failed() -> None:
     run = build_run("r2", "DIED")
     matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, {}, [(run, {"10": "done"})], {"2": run}))
-    assert get_states(matrix) == {"2": (ERROR, ERROR), "10": (ACTIVE, None)}
+    assert get_states(matrix) == {"2": (FAILED, FAILED), "10": (PASSED, None)}
     assert "died" in matrix.rows[0].problems[0].message
     assert matrix.rows[1].problems == ()
 

@@ -27,7 +27,7 @@ def create_tenant_client(site: StatusSite, tenant: str) -> Api:
 def test_environments_are_listed_with_their_last_run(site: StatusSite) -> None:
     (environment,) = site.admin.get("/environments").json["environments"]
     assert environment["environment"] == 1
-    assert environment["status"] == "ACTIVE"
+    assert environment["status"] == "BUILD"
     assert environment["last_run"]["outcome"] == "OK"
     assert {share["tenant"] for share in environment["tenants"]} == {"admin", TENANT}
     assert environment["links"] == {"matrix": MATRIX, "runs": RUNS, "overrides": OVERRIDES, "findings": FINDINGS}

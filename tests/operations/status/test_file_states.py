@@ -85,7 +85,7 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     cloud.run("override", "set", "max_overflow=40", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
     matrix = cloud.reader.get_matrix(1, MatrixQuery(state=State.PENDING)).view
-    assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", None})]
+    assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", "BUILD", None})]
     environment_table = cloud.render_file().partition("</table>")[0]
     assert "1 of 3 pending" in environment_table
     assert "current" not in environment_table
@@ -197,7 +197,7 @@ def test_file_page_shows_only_the_problems_of_its_node(cloud: WatchedCloud) -> N
             "ACTIVE",
             None,
         )
-        assert root.status_details == f"node 1: {failed.status_details}"
+        assert root.status_details == failed.status_details
 
 
 @pytest.mark.parametrize("source", ["astute", "override/node"])

@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.tracking.states import (
     NOT_WRITTEN,
     DeploymentState,
     KeyDeployment,
+    KeySources,
     KeyState,
     NodeState,
     State,
@@ -60,6 +61,11 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
 def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
     """Return the keys whose overrides still have to be written to, or removed from, a node's files."""
     return frozenset(key for key, state in compute_key_states(rendering).items() if state is _PENDING)
+
+
+def locate_pending_keys(rendering: Rendering, keys: Iterable[KeyPath]) -> KeySources:
+    """Pair each of the pending ``keys`` with the data sources whose files need a sync."""
+    return frozenset((key, source) for key in keys for source in find_pending_sources(rendering, key))
 
 
 def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:

@@ -21,8 +21,8 @@ from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
-from configdb_sync.core.overrides.tracking.pending import list_pending_keys
-from configdb_sync.core.overrides.tracking.states import InputDigest, KeyCheck, NodeKeys, TrackedNode
+from configdb_sync.core.overrides.tracking.pending import list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.states import InputDigest, KeyCheck, KeySources, NodeKeys, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError
@@ -42,13 +42,13 @@ class ChangedNode(NamedTuple):
     """The state of a node's keys after an override change.
 
     Attributes:
-        pending: The keys that need a sync.
+        pending: The keys that need a sync, with their data sources.
         inputs: The digests that are used to find equivalent nodes.
         is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
             If it has not, the stored key states must be recomputed.
     """
 
-    pending: frozenset[KeyPath]
+    pending: KeySources
     inputs: frozenset[InputDigest]
     is_tracked: bool
 
@@ -62,7 +62,8 @@ class ChangedNode(NamedTuple):
             if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
         }
         is_tracked = all(key in pending for key, _ in synced ^ rendering.digests.items())
-        return cls(pending, digest_inputs(rendering, (entry.key for entry in tracked)), is_tracked)
+        inputs = digest_inputs(rendering, (entry.key for entry in tracked))
+        return cls(locate_pending_keys(rendering, pending), inputs, is_tracked)
 
 
 @dataclass

@@ -58,11 +58,11 @@ def count_keys(
     progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
 
     # No lock is held, so a sync may have stored newer states meanwhile.
-    if revision is not None and tracker.store.read_stamp() == tracker_version:
+    if tracker.store.read_stamp() == tracker_version:
         with log_tracking_errors():
             tracker.record_states(states, reader.inventory.missing_ids)
             tracker.record_inputs(inputs)
-            if tracker.summarize(summary.unknown_reason).progress == progress:
+            if revision is not None and tracker.summarize(summary.unknown_reason).progress == progress:
                 CountValidity(tracker.store, client).save(revision, reader.now)
     return progress
 

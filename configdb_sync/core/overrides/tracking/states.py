@@ -101,6 +101,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         fuel_digest: The digest of the value from Fuel. Only set if the override has always equaled that value (U40).
         awaits_agent_tasks: A rollout has written Neutron options for this key. Certain Fuel tasks will therefore
             restart the Neutron agents the next time that they run (U37).
+        data_sources: The data sources in whose files a sync has changed the key. Empty if they are unknown.
     """
 
     key: KeyPath
@@ -117,6 +118,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     read_digests: frozenset[str] = frozenset()
     fuel_digest: str | None = None
     awaits_agent_tasks: bool = False
+    data_sources: frozenset[str] = frozenset()
 
     @property
     def deployed_digest(self) -> str:
@@ -239,6 +241,10 @@ class KeyState(NamedTuple):
     is_removed: bool = False
 
 
+KeySources: TypeAlias = frozenset[tuple[KeyPath, str]]
+"""Pairs of a key and a data source."""
+
+
 class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
     """The states of a node's keys, as determined by the most recent sync, ``watch`` cycle or override change.
 
@@ -250,12 +256,14 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
         seen: The digests that the watcher found in the files, if they differ from ``Ledger.synced``. They are stored
             here because the watcher does not write to ConfigDB.
         is_missing: The last full sync did not find the node, so its keys are excluded from the counts.
+        pending_sources: The files that the pending keys must be written to. Releases up to 0.1.3 did not store them.
     """
 
     pending: frozenset[KeyPath] = frozenset()
     untracked: frozenset[KeyPath] = frozenset()
     seen: frozenset[KeyDigest] | None = None
     is_missing: bool = False
+    pending_sources: KeySources = frozenset()
 
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:

@@ -27,6 +27,7 @@ from configdb_sync.core.overrides.tracking.states import (
     InputDigest,
     KeyChange,
     KeyCheck,
+    KeySources,
     KeyState,
     NodeKeys,
     OriginalLines,
@@ -98,15 +99,17 @@ class DeploymentTracker:
         """Store the digests that the watcher found in the nodes' files. See ``KeyCheck.seen``."""
         self._update_checks(seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id]))
 
-    def record_pending(
-        self, pending_by_node: Mapping[str, frozenset[KeyPath]], top_level_keys: Collection[str] | None
-    ) -> None:
+    def record_pending(self, pending_by_node: Mapping[str, KeySources], top_level_keys: Collection[str] | None) -> None:
         """Store the pending keys after an override change. If ``top_level_keys`` is given, other keys are unchanged."""
 
         def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
-            old, pending = node.check, pending_by_node[node_id]
+            old, sources = node.check, pending_by_node[node_id]
+            pending = frozenset(key for key, _ in sources)
             unaffected = {key for key in old.pending if top_level_keys is not None and key[0] not in top_level_keys}
-            return replace(old, pending=pending | unaffected, untracked=old.untracked - pending)
+            sources |= {(key, source) for key, source in old.pending_sources if key in unaffected}
+            return replace(
+                old, pending=pending | unaffected, untracked=old.untracked - pending, pending_sources=sources
+            )
 
         self._update_checks(pending_by_node, build_check)
 
@@ -141,7 +144,10 @@ class DeploymentTracker:
             unknown = frozenset(entry.key for entry in entries if entry.deployment is DeploymentState.UNKNOWN)
             # These keys are already counted as synced with an unknown deployment state.
             counted = {entry.key for entry in node.listed_keys if entry.state is DeploymentState.UNKNOWN}
-            return replace(node.check, pending=pending, untracked=unknown - counted, is_missing=node_id in missing_ids)
+            sources = frozenset(
+                (entry.key, name) for entry in entries if entry.key in pending for name in entry.data_sources
+            )
+            return KeyCheck(pending, unknown - counted, node.check.seen, node_id in missing_ids, sources)
 
         self._update_checks({*states_by_node, *self.store.load()}, build_check)
 

@@ -187,6 +187,7 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
         dropped_options=former_options - observed.options,
         is_initial=is_initial and bool(observed.options),
         awaits_agent_tasks=old is not None and old.awaits_agent_tasks and not is_new_node,
+        data_sources=observed.changed_sources.union(() if old is None else old.data_sources),
     )
     return entry if old is None or is_new_node else _remember_values_in_use(entry, old)
 

@@ -12,6 +12,7 @@ from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.overrides.tracking.states import KeySources
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint
 from configdb_sync.errors import (
@@ -38,7 +39,7 @@ class NodeReport:
         transferred_bytes: The total size of the uploaded values and the written files.
         observation: The node's currently or previously overridden keys. None if there are no such keys, or if the node
             was not examined.
-        pending_keys: The overridden keys that are still pending after the sync.
+        pending_keys: The overridden keys that are still pending after the sync, with their data sources.
         has_kept_changes: Whether the files contain local changes that the sync neither uploaded nor undid.
     """
 
@@ -49,7 +50,7 @@ class NodeReport:
     fingerprint: NodeFingerprint | None = None
     transferred_bytes: int = 0
     observation: NodeObservation | None = None
-    pending_keys: frozenset[KeyPath] = frozenset()
+    pending_keys: KeySources = frozenset()
     has_kept_changes: bool = False
 
     @property

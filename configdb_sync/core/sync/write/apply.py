@@ -32,7 +32,8 @@ from configdb_sync.core.overrides.tracking.observations import (
     observe_keys,
     select_restored_keys,
 )
-from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
+from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.states import KeySources
 from configdb_sync.core.sync.attribute.base_values import SourceDocument
 from configdb_sync.core.sync.decide.changes import predict_overrides
 from configdb_sync.core.sync.decide.decision import Decision
@@ -119,7 +120,7 @@ class _NodeApplier:
         self.is_ledger_changed = False
         self.etags: Mapping[int, Etags] | None = None
         self.observation: NodeObservation | None = None
-        self.pending_keys: frozenset[KeyPath] = frozenset()
+        self.pending_keys: KeySources = frozenset()
         # If another environment or source has a newer sync record, always save this one so that it becomes the newest.
         self._stored_records: dict[str, Record | None] = {
             name: None if name in node.records.newer else record for name, record in node.records.local.items()
@@ -184,7 +185,7 @@ class _NodeApplier:
             self.observation = self._observe_node(rendering, before, after)
         with self.node.optional_steps.guard(Step.COUNTS):
             stored = rendering.assume_stored(replace(rendering.data.ledger, synced=synced_digests))
-            self.pending_keys = list_pending_keys(stored)
+            self.pending_keys = locate_pending_keys(stored, list_pending_keys(stored))
             if self.observation is not None and not self.work.unread_sources:
                 inputs = digest_inputs(stored, (entry.key for entry in self.observation.keys))
                 self.observation = self.observation._replace(inputs=inputs)

@@ -1,0 +1,272 @@
+"""Decide the status of each data source and of each node's files. No other module makes this decision (S8).
+
+Everything that is known about an environment is converted to *reasons*. A file or a data source has the worst status
+of the reasons that apply to it, and its details list them. This module performs no I/O.
+
+A data source can move to another tenant at any time, and takes its details along. The details therefore consist of node
+IDs, fixed phrases, and the errors in the data source's own files or in files that have no owner (T16).
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import NamedTuple
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.layers import BASE_SOURCES
+from configdb_sync.core.overrides.tracking.states import DeploymentState, TrackedNode
+from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
+from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
+from configdb_sync.operations.findings.model import HEADLINES, Finding, FindingKind
+from configdb_sync.tenants.status import Status, StatusUpdate, describe_running_sync, join_details, rank_status
+from configdb_sync.tenants.task import DELETED_OWNER_PREFIX
+
+STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
+    FindingKind.WITHHELD: Status.ERROR,
+    FindingKind.UNKNOWN_ORIGIN: Status.ERROR,
+    FindingKind.VALUE_FAILED: Status.ERROR,
+    FindingKind.SERVICE_DOWN: Status.ERROR,
+    FindingKind.ROLLOUT_INTERRUPTED: Status.ERROR,
+    FindingKind.STAGE_MISSED: Status.ERROR,
+    FindingKind.ENVIRONMENT_DELETED: Status.ERROR,
+    FindingKind.PENDING: Status.BUILD,
+    FindingKind.DRIFT: Status.BUILD,
+    FindingKind.ROLLOUT_UNFINISHED: Status.BUILD,
+    # These do not contradict that the files match ConfigDB, so they only appear in the details.
+    FindingKind.OVERRIDE_WITHOUT_EFFECT: Status.ACTIVE,
+    FindingKind.VALUE_HELD_BACK: Status.ACTIVE,
+    FindingKind.GLOBALS_STALE: Status.ACTIVE,
+    FindingKind.ROLE_MISMATCH: Status.ACTIVE,
+    FindingKind.INTERNAL_ERROR: Status.ACTIVE,
+    FindingKind.CONFIGDB_UNAVAILABLE: Status.ACTIVE,
+    FindingKind.NODES_UNAVAILABLE: Status.ACTIVE,
+    FindingKind.NOT_WATCHED: Status.ACTIVE,
+    # These repeat the nodes' problems, the last run and the key states, which are known even without the watcher.
+    FindingKind.NODE_FAILED: None,
+    FindingKind.RUN_FAILED: None,
+    FindingKind.OVERRIDE_EXPIRED: None,
+    FindingKind.NOT_DEPLOYED: None,
+    # These say nothing about the current contents of the files.
+    FindingKind.EDIT_UPLOADED: None,
+    FindingKind.NODE_WITHOUT_RUN: None,
+    FindingKind.RUN_MISSING: None,
+}
+"""The status that an open finding causes. None means that the finding itself is ignored."""
+
+_PHRASES = {
+    **HEADLINES,
+    FindingKind.DRIFT: "a file was edited, and differs from ConfigDB until the next sync",
+    FindingKind.CONFIGDB_UNAVAILABLE: "the watcher could not check the nodes, because ConfigDB was unavailable",
+    FindingKind.NODES_UNAVAILABLE: "the watcher could not check the nodes, because they were unreachable",
+    FindingKind.NOT_WATCHED: "the watcher could not check the nodes",
+    FindingKind.ENVIRONMENT_DELETED: "the environment was deleted in Fuel",
+}
+_NODE_FAILURE_OUTCOMES = frozenset(
+    code.name for code in (ExitCode.PARTIAL, ExitCode.UNSAFE, ExitCode.ENVIRONMENT, ExitCode.NODES)
+)
+"""The outcomes of a sync that processed all its nodes, although some of them failed."""
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """What the state database knows about an environment.
+
+    Attributes:
+        matrix: The result of each file's last sync or check, and the latest run.
+        owned_sources: The data sources in the tenant registry.
+        findings: The open findings.
+        tracked_nodes: The states of the overridden keys, by node ID, without removed nodes.
+        unchecked_ids: The nodes that their last sync or check skipped, for example because they were offline.
+        checked_at: The time when the watcher last finished comparing the nodes with ConfigDB.
+        has_failed_nodes: Whether any node failed in the latest run.
+    """
+
+    matrix: SyncMatrix
+    owned_sources: Collection[str]
+    findings: Sequence[Finding] = ()
+    tracked_nodes: Mapping[str, TrackedNode] = field(default_factory=dict)
+    unchecked_ids: Collection[str] = ()
+    checked_at: datetime | None = None
+    has_failed_nodes: bool = False
+
+
+class Reason(NamedTuple):
+    """One cause of a status.
+
+    If ``node`` is None, it concerns all nodes. If ``sources`` is empty, it concerns all of their data sources.
+    """
+
+    status: Status
+    text: str
+    node: str | None = None
+    sources: Collection[str] = ()
+
+
+@dataclass(frozen=True)
+class Decision:
+    """The status and details of an environment's data sources and files.
+
+    Attributes:
+        sources: The result for each owned data source, by name. The status is None if the data source is unused.
+        run_id: The ID of the sync that is running, if any.
+        reasons: The reasons by node ID (None for all nodes) and data source.
+    """
+
+    sources: Mapping[str, StatusUpdate]
+    run_id: str | None = None
+    reasons: Mapping[tuple[str | None, str], Sequence[Reason]] = field(default_factory=dict, repr=False)
+
+    def get_file_status(self, node_id: str, source: str, state: SyncState | None) -> StatusUpdate:
+        """Return the status and details of one node's file. ``state`` is the file's entry in the sync matrix."""
+        if state is SyncState.SYNCING:
+            return describe_running_sync(self.run_id)
+        reasons = [*self.reasons.get((node_id, source), ()), *(self.reasons.get((None, source), ()) if state else ())]
+        return _combine(reasons, is_synced=state is not None)
+
+
+def decide_status(evidence: Evidence) -> Decision:
+    """Return the status of an environment's data sources and files.
+
+    While a sync is running, all data sources are BUILD, because the sync may create or repair any of their files.
+    """
+    matrix = evidence.matrix
+    sources_by_node: dict[str | None, set[str]] = {
+        row.node: {name for name, state in zip(matrix.data_sources, row.states, strict=True) if state}
+        for row in matrix.rows
+    }
+    used_sources = sources_by_node[None] = set().union(*sources_by_node.values())
+
+    reasons_by_file: dict[tuple[str | None, str], list[Reason]] = defaultdict(list)
+    reasons_by_source: dict[str, list[Reason]] = defaultdict(list)
+    for reason in _iter_reasons(evidence, sources_by_node):
+        for source in _select_sources(reason, evidence.owned_sources, sources_by_node):
+            reasons_by_file[reason.node, source].append(reason)
+            reasons_by_source[source].append(reason)
+
+    if (run := matrix.latest_run) and run.outcome == RUNNING:
+        return Decision(dict.fromkeys(evidence.owned_sources, describe_running_sync(run.id)), run.id, reasons_by_file)
+    updates = {
+        name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in evidence.owned_sources
+    }
+    return Decision(updates, None, reasons_by_file)
+
+
+def _select_sources(
+    reason: Reason, owned_sources: Collection[str], sources_by_node: Mapping[str | None, set[str]]
+) -> set[str]:
+    """Return the data sources that a reason applies to.
+
+    A new file or a new node has no data source in the registry yet, but must affect the environment's status. Its
+    reason therefore applies to the base files, or to all data sources if nothing has been synced yet.
+    """
+    named_sources = reason.sources or sources_by_node.get(reason.node, ())
+    for sources in (named_sources, sources_by_node[None].intersection(BASE_SOURCES)):
+        if any(source in owned_sources for source in sources):
+            return {*named_sources, *sources}
+    return {*named_sources, *owned_sources}
+
+
+def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
+    """Return the worst status of the reasons, and details that list them, worst first."""
+    if not is_synced and all(reason.status is Status.ACTIVE for reason in reasons):
+        return None, None
+    if not reasons:
+        return Status.ACTIVE, None
+    ordered = sorted(reasons, key=lambda reason: -rank_status(reason.status))
+    node_ids_by_text: dict[str, set[str]] = defaultdict(set)
+    for reason in ordered:
+        node_ids_by_text[reason.text].update([reason.node] if reason.node else [])
+    texts = [
+        f"{format_node_ids(sorted(node_ids, key=natural_sort_key))}: {text}" if node_ids else text
+        for text, node_ids in node_ids_by_text.items()
+    ]
+    return ordered[0].status, join_details(texts)
+
+
+def _iter_reasons(evidence: Evidence, sources_by_node: Mapping[str | None, set[str]]) -> Iterator[Reason]:
+    if run := evidence.matrix.latest_run:
+        yield from _explain_run(run, evidence)
+    for row in evidence.matrix.rows:
+        sources = sources_by_node[row.node] or sources_by_node[None]
+        for problem in row.problems:
+            yield from _explain_problem(row.node, problem, sources, evidence.owned_sources)
+        if row.node in evidence.unchecked_ids:
+            yield Reason(Status.ACTIVE, "could not be checked", row.node)
+    for node_id in sorted(evidence.tracked_nodes, key=natural_sort_key):
+        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id])
+    yield from _explain_findings(evidence.findings, evidence.tracked_nodes.values(), sources_by_node[None])
+
+
+def _explain_run(run: StoredRun, evidence: Evidence) -> Iterator[Reason]:
+    """Yield a reason if the latest sync failed as a whole. The failures of single nodes have their own reasons."""
+    is_node_failure = run.outcome in _NODE_FAILURE_OUTCOMES and evidence.has_failed_nodes
+    if run.outcome in {ExitCode.OK.name, RUNNING} or is_node_failure:
+        return
+    # Once the watcher has compared the files, its findings show what the sync has left undone.
+    is_rechecked = evidence.checked_at is not None and evidence.checked_at > (run.finished or run.started)
+    text = f"run {run.id} died" if run.outcome == DIED else f"run {run.id} ended with {run.outcome}"
+    yield Reason(Status.ACTIVE if is_rechecked else Status.ERROR, text)
+
+
+def _explain_problem(
+    node_id: str, problem: Problem, node_sources: set[str], owned_sources: Collection[str]
+) -> Iterator[Reason]:
+    """Yield the reasons for a node's problem. Only the data source that the message may quote receives the message."""
+    if problem.data_source is not None:
+        text = problem.message
+        if DELETED_OWNER_PREFIX in text:
+            text = "not synced, because the owner was marked for deletion"
+        yield Reason(Status.ERROR, text, node_id, [problem.data_source])
+        return
+    # A node is identified by its base files, so a failure of the whole node may quote one of them.
+    base_sources = node_sources.intersection(BASE_SOURCES, owned_sources)
+    quoted_sources = {source for source in base_sources if f"{source}.yaml" in problem.message} or base_sources
+    if quoted_sources:
+        yield Reason(Status.ERROR, problem.message, node_id, quoted_sources)
+    if node_sources != quoted_sources or not quoted_sources:
+        yield Reason(Status.ERROR, "cannot be synced", node_id, node_sources - quoted_sources)
+
+
+def _explain_keys(node_id: str, node: TrackedNode) -> Iterator[Reason]:
+    """Yield the reasons for a node's overridden keys that wait for a sync or a deployment."""
+    if node.check.pending:
+        sources = {source for _, source in node.check.pending_sources}
+        yield Reason(Status.BUILD, _PHRASES[FindingKind.PENDING], node_id, sources)
+    undeployed = ((entry.state, entry.data_sources) for entry in node.synced_keys if entry.state.is_outstanding)
+    for state, data_sources in dict.fromkeys(undeployed):
+        is_certain = state is DeploymentState.WAITING
+        text = _PHRASES[FindingKind.NOT_DEPLOYED] if is_certain else "changes are synced but may not be deployed"
+        yield Reason(Status.ACTIVE, text, node_id, data_sources)
+
+
+def _explain_findings(
+    findings: Sequence[Finding], nodes: Iterable[TrackedNode], used_sources: set[str]
+) -> Iterator[Reason]:
+    """Yield the reasons for the open findings. Their texts are not used, because they may name keys and values."""
+    sources_by_key = _index_sources(nodes) if any(finding.key for finding in findings) else {}
+    for finding in findings:
+        # Unlike their findings, the key states change as soon as an override is set or removed.
+        is_pending_key = finding.kind is FindingKind.PENDING and not finding.is_pending_without_keys
+        if (status := STATUS_BY_FINDING[finding.kind]) and not is_pending_key:
+            sources = {finding.data_source} if finding.data_source else set()
+            if not sources and (finding.key or finding.kind is FindingKind.PENDING):
+                # Some changes are in no synced file, for example after a rollback. The base files report them.
+                sources = sources_by_key.get(finding.key or "") or used_sources.intersection(BASE_SOURCES)
+            yield Reason(status, _PHRASES[finding.kind], finding.node, sources)
+
+
+def _index_sources(nodes: Iterable[TrackedNode]) -> dict[str, set[str]]:
+    """Return the data sources that contain each overridden key, by the key's name."""
+    sources_by_key = defaultdict(set)
+    for node in nodes:
+        for key, source in node.check.pending_sources:
+            sources_by_key[key].add(source)
+        for entry in node.keys:
+            sources_by_key[entry.key].update(entry.data_sources)
+    return {format_key(key): sources for key, sources in sources_by_key.items()}

@@ -1,0 +1,42 @@
+"""Rollouts and offline nodes in the status that tenants read (S8)."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
+from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed
+
+pytestmark = pytest.mark.slow
+
+
+def list_remarks(fuel: FuelCloud) -> list[tuple[str, str]]:
+    """Return the status and details of each data source that has details."""
+    session, environment_id = fuel.env.session, fuel.cloud.environment_id
+    assert_status_was_pushed(session, environment_id)
+    return [update for update in assert_all_views_agree(session, environment_id).values() if update[1]]
+
+
+def test_details_mention_a_change_until_it_is_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 4, node=2)
+    fuel.cloud.sync()
+    assert list_remarks(fuel) == [("ACTIVE", "node 2: changes are synced but not deployed")]
+    fuel.deploy()
+    assert list_remarks(fuel) == []
+
+
+@pytest.mark.parametrize("repair", ["correct", "unset"])
+def test_failed_rollout_is_an_error_of_its_data_source_until_it_is_repaired(fuel: FuelCloud, repair: str) -> None:
+    key = format_option_key(NEW_OPTION)
+    fuel.get_node(2).bad_values = {666: NOVA}
+    fuel.env.overrides.set(key, 666, role="compute")
+    assert fuel.env.deploy().exit_code
+    ((status, details),) = list_remarks(fuel)
+    assert (status, details.startswith("a change failed"), "666" in details) == ("ERROR", True, False)
+    if repair == "correct":
+        fuel.env.overrides.set(key, 4, role="compute")
+    else:
+        fuel.env.overrides.unset(key, role="compute")
+    assert "ERROR" not in dict(list_remarks(fuel))
+    fuel.deploy()
+    assert list_remarks(fuel) == []

@@ -1,0 +1,164 @@
+"""Tenants and operators read one status, which follows its causes in both directions (S8, T7, T16)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import closing
+
+import pytest
+
+from configdb_sync.api.wiring.failed_starts import record_failed_start
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.errors import BusError
+from configdb_sync.tenants.status import Status
+from tests.support.cloud import Cloud
+from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed
+from tests.tenants.support import create_change_info
+
+pytestmark = pytest.mark.slow
+
+WAITING = ("BUILD", "node 2: changes are waiting for a sync")
+IN_SYNC = {"astute": ("ACTIVE", ""), "globals": ("ACTIVE", "")}
+
+
+@pytest.fixture
+def server() -> str:
+    return "sqlite"
+
+
+@pytest.fixture
+def cloud(cloud: Cloud) -> Cloud:
+    """Tenant ``blue`` owns ``globals``, and tenant ``admin`` owns the others. tuning-box cannot move data."""
+    for node_id in (1, 2):
+        cloud.write(node_id, "globals", {"verbose": False})
+    cloud.sync()
+    assert cloud.cli("tenant", "create", "blue").code == 0
+    assert cloud.is_tuning_box or move(cloud, "admin", "blue", "globals") == 0
+    return cloud
+
+
+def move(cloud: Cloud, owner: str, destination: str, source: str) -> int:
+    return cloud.cli("tenant", "move", owner, destination, "--env", cloud.environment_id, "-r", source).code
+
+
+def read_statuses(cloud: Cloud) -> dict[str, tuple[str, str]]:
+    assert_status_was_pushed(cloud.env.session, cloud.environment_id)
+    return assert_all_views_agree(cloud.env.session, cloud.environment_id)
+
+
+@pytest.mark.parametrize("finder", ["watch", "sync"])
+@pytest.mark.parametrize("checker", ["watch", "sync"])
+def test_broken_file_is_an_error_until_it_is_seen_repaired(cloud: Cloud, finder: str, checker: str) -> None:
+    cloud.path(2).write_text("workers: [")
+    cloud.cli(finder)
+    statuses = read_statuses(cloud)
+    assert statuses["astute"][0] == "ERROR"
+    assert statuses["astute"][1].startswith("node 2: file astute.yaml: line")
+    assert statuses["globals"] == ("ERROR", "node 2: cannot be synced"), "another tenant must not read the message"
+    cloud.rewrite(2)
+    cloud.cli(checker)
+    assert read_statuses(cloud) == IN_SYNC
+
+
+CHANGES: dict[str, Callable[[Cloud], object]] = {
+    "rule": lambda cloud: cloud.env.overrides.set("workers", 4, node=2),
+    "raw override": lambda cloud: cloud.cli("config", "override", "-r", "astute", "--node", 2, "--set", "workers=4"),
+    "values": lambda cloud: cloud.cli(
+        "config", "set", "-r", "astute", "--level", "nodes=2", "--key", "role", "--type", "str", "-v", "x"
+    ),
+    "write by another tool": lambda cloud: (cloud.put_overrides(2, "astute", {"workers": 4}), cloud.cli("status")),
+}
+
+
+@pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
+@pytest.mark.parametrize("change", CHANGES)
+def test_change_in_configdb_is_build_until_the_sync(cloud: Cloud, change: str) -> None:
+    result = CHANGES[change](cloud)
+    assert read_statuses(cloud) == IN_SYNC | {"astute": WAITING}, result
+    cloud.sync()
+    assert read_statuses(cloud)["astute"][0] == "ACTIVE"
+
+
+def test_withdrawn_override_ends_build_although_the_watcher_has_seen_it(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    cloud.cli("watch")
+    cloud.env.overrides.unset("workers", node=2)
+    assert read_statuses(cloud) == IN_SYNC
+
+
+def test_edited_and_expired_overrides_are_build(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2, duration="1h")
+    cloud.sync()
+    assert read_statuses(cloud) == IN_SYNC | {
+        "astute": ("ACTIVE", "node 2: changes are synced but may not be deployed")
+    }
+    cloud.edit(2, "astute", "workers: 4", "workers: 5")
+    cloud.cli("watch")
+    status, details = read_statuses(cloud)["astute"]
+    assert (status, "node 2: a file was edited" in details) == ("BUILD", True)
+    cloud.sync()
+    cloud.clock.sleep(7200)
+    cloud.cli("watch")
+    assert read_statuses(cloud)["astute"] == WAITING
+
+
+def test_waiting_change_can_be_moved_and_takes_its_details_along(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    assert "waiting" in cloud.cli("tenant", "show", "admin").out
+    assert "in progress" not in cloud.cli("tenant", "move", "admin", "blue", "--dry-run").err
+    assert move(cloud, "admin", "blue", "astute") == 0
+    assert "waiting" not in cloud.cli("tenant", "show", "admin").out
+    assert cloud.cli("tenant", "move", "blue", "admin").code == 0
+    assert "astute" not in cloud.cli("tenant", "show", "blue").out
+    assert read_statuses(cloud)["astute"] == WAITING
+
+
+def test_successor_does_not_learn_the_name_of_a_deleted_owner(cloud: Cloud) -> None:
+    assert cloud.cli("tenant", "delete", "blue").code == 0
+    cloud.cli("sync")
+    cloud.cli("tenant", "recover", "blue")
+    move(cloud, "blue", "admin", "globals")
+    status, details = read_statuses(cloud)["globals"]
+    assert (status, "blue" in details) == ("ERROR", False)
+
+
+def test_node_that_a_sync_did_not_find_is_mentioned(cloud: Cloud) -> None:
+    hidden = (cloud.root / "node-2").rename(cloud.root.with_name("hidden"))
+    cloud.sync()
+    cloud.sync(node=1)
+    assert set(read_statuses(cloud).values()) == {("ACTIVE", "node 2: could not be checked")}
+    hidden.rename(cloud.root / "node-2")
+    cloud.cli("watch")
+    assert read_statuses(cloud) == IN_SYNC
+
+
+def test_new_node_and_new_file_are_build(cloud: Cloud) -> None:
+    cloud.add_node(3)
+    cloud.cli("watch")
+    assert read_statuses(cloud)["astute"] == ("BUILD", "node 3: changes are waiting for a sync")
+    cloud.sync()
+    cloud.write(2, "plugins/new", {"answer": 42})
+    cloud.cli("watch")
+    assert {name: status for name, (status, _) in read_statuses(cloud).items()} == {
+        "astute": "BUILD",
+        "globals": "ACTIVE",
+    }
+
+
+def test_stage_that_could_not_start_is_an_error_until_the_files_are_checked(cloud: Cloud) -> None:
+    with pytest.raises(BusError), record_failed_start(cloud.env.session, cloud.environment_id, Stage.PRE):
+        raise BusError("the broker is down")
+    assert {status for status, _ in read_statuses(cloud).values()} == {"ERROR"}
+    cloud.clock.sleep(60)
+    cloud.cli("watch")
+    status, details = read_statuses(cloud)["astute"]
+    assert (status, details.endswith("ended with NODES")) == ("ACTIVE", True)
+
+
+def test_commands_show_another_drivers_verdict_until_a_sync(cloud: Cloud) -> None:
+    with closing(cloud.env.session.open_registry()) as registry:
+        registry.set_status(create_change_info(), cloud.environment_id, {"astute": (Status.ERROR, "cables are pulled")})
+    cloud.env.overrides.set("workers", 4, node=2)
+    assert "cables are pulled" in cloud.cli("status").err
+    cloud.sync()
+    assert read_statuses(cloud)["astute"][0] == "ACTIVE"
