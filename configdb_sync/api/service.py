@@ -23,6 +23,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
+from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
 from configdb_sync.core.overrides.raw_edits import select_raw_blocks
 from configdb_sync.core.overrides.results import OverrideStatus
@@ -47,6 +48,7 @@ class _StoredSecrets:
 
     revisions: dict[int, str] | None = None
     values: frozenset[str] = field(default=frozenset(), repr=False)
+    plugins: PluginSecrets = field(default_factory=PluginSecrets)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
 
@@ -166,15 +168,16 @@ class ServiceApi:
         """Return a document's effective data as a tenant may see it, with all secrets masked (T17).
 
         Every secret is replaced with the same placeholder. A value is also masked if it repeats a secret from another
-        document in the environment, or this service's own password.
+        document in the environment, or this service's own password. Free text from other plugins counts as secret.
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
-        masker = masker.with_secrets(values=self._find_stored_secrets(address.env))
+        secret_values, plugin_secrets = self._find_stored_secrets(address.env)
+        masker = plugin_secrets.extend_masker(masker.with_secrets(values=secret_values), address.data_source, effective)
         masked_document: Document = erase_digests(masker.mask((), effective))
         return masked_document
 
-    def _find_stored_secrets(self, environment_id: int) -> frozenset[str]:
+    def _find_stored_secrets(self, environment_id: int) -> tuple[frozenset[str], PluginSecrets]:
         """Return the secrets at all levels of an environment. The result is cached until the data changes."""
         secrets = self._secrets_by_environment.setdefault(environment_id, _StoredSecrets())
         with secrets.lock:
@@ -184,9 +187,18 @@ class ServiceApi:
                 inventory = self.load_inventory(environment_id)
                 level_paths = [*(node.levels for node in inventory.nodes), *inventory.vacant_levels]
                 storage = OverrideStorage.open(self.get_client(), environment_id)
-                masker = storage.load_masker(self.session.masker, storage.read_rules(), level_paths)
-                secrets.revisions, secrets.values = revisions, masker.secret_values
-            return secrets.values
+                plugin_scan = PluginScan()
+
+                def scan_documents() -> Iterator[Document]:
+                    # Both scans share one pass, so that the documents are neither fetched twice nor kept in memory.
+                    for data_source, kind, document in storage.iter_documents(level_paths):
+                        plugin_scan.add(data_source, kind, document)
+                        yield document
+
+                masker = storage.load_masker(self.session.masker, storage.read_rules())
+                secrets.values = masker.with_secrets_in(scan_documents()).secret_values
+                secrets.revisions, secrets.plugins = revisions, plugin_scan.finish()
+            return secrets.values, secrets.plugins
 
     def put_overrides(
         self, address: DocumentAddress, overrides: Document, *, author: str, run: str, check: Callable[[Document], None]

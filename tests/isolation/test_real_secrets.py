@@ -67,9 +67,9 @@ def test_every_secret_name_is_masked_whatever_its_value() -> None:
     ],
 )
 def test_tenant_gets_everything_but_the_secrets(cli: CommandLine, tmp_path: Path, pattern: str) -> None:
-    # Not all of the files belong to a node, so each is served as a plugin's file. Links are stored as a single line.
+    # Not all of the files belong to a node, so each is served as a module's file. Links are stored as a single line.
     texts = {path.read_text() for path in require_data().glob(pattern) if path.name != "hiera.yaml"}
-    files = {f"plugins__file{index}": text for index, text in enumerate(sorted(texts)) if "\n" in text}
+    files = {f"module__file{index}": text for index, text in enumerate(sorted(texts)) if "\n" in text}
     create_node_tree(tmp_path / "nodes", "2", 1, **files)
     assert cli("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue").code == 0
 

@@ -21,12 +21,14 @@ from configdb_sync.tenants.status import Status
 from tests.isolation.callers import KnownCallers, build_caller
 from tests.isolation.matrix import Services, open_services, send
 from tests.support.command_line import CommandLine
-from tests.support.trees import create_node_trees
+from tests.support.trees import create_node_tree, create_node_trees
 from tests.tenants.support import Reply, create_change_info
 
 MASK = "<masked 00000000>"
 ASTUTE = "/v1.0/blue/environments/1/resources/astute"
 NODE_URL = f"{ASTUTE}?level=nodes=2"
+OPERATOR = {"HTTP_X_AUTH_TOKEN": "operator"}
+PLUGIN = {"metadata": {"class": "plugin"}, "api": "CANARY array", "login": "admin", "multipath": True}
 CALLERS = KnownCallers(
     {
         "operator": build_caller("operator"),
@@ -94,6 +96,43 @@ def test_secrets_and_their_copies_are_masked_at_every_level(services: Services, 
     assert (document["package"], sorted(document["users"].values())) == ("mcollective", [1, 2])
 
 
+def test_plugin_settings_are_masked_only_for_tenants(services: Services) -> None:
+    store(services, "2", "astute", array=PLUGIN)
+    reply = read(services)
+    assert reply.json["effective"]["array"] == {**PLUGIN, "api": MASK, "login": MASK}
+    assert send(services.admin, "GET", NODE_URL, OPERATOR).json["effective"]["array"] == PLUGIN
+    store(services, "2", "astute", array={**PLUGIN, "api": "another value"})
+    assert read(services, HTTP_IF_NONE_MATCH=reply.headers["etag"]).status == 304
+
+
+def test_masked_plugin_settings_cannot_be_written_back(services: Services) -> None:
+    store(services, "2", "astute", array=PLUGIN)
+    overrides = {"array": read(services).json["effective"]["array"]}
+    reply = send(services.admin, "PUT", NODE_URL, OPERATOR, overrides)
+    assert (reply.status, b"placeholder" in reply.body) == (400, True)
+
+
+@pytest.mark.parametrize("level", ["", "nodes=2"])
+def test_override_of_the_metadata_does_not_unmask_a_plugin(services: Services, level: str) -> None:
+    store(services, "2", "astute", array=PLUGIN)
+    url, overrides = f"{ASTUTE}?level={level}", {"array": {"metadata": {"class": "other"}, "api": "word"}}
+    assert send(services.admin, "PUT", url, OPERATOR, overrides).status == 204
+    assert read(services, url).json["effective"]["array"]["api"] == MASK
+
+
+@pytest.mark.slow
+def test_copies_are_masked_for_a_tenant_that_does_not_own_the_settings(cli: CommandLine, tmp_path: Path) -> None:
+    files = {"plugins__array": "copy: CANARY outdated", "override__common": f"copy: {PLUGIN['api']}"}
+    with (create_node_tree(tmp_path / "nodes", "2", 1, **files) / "astute.yaml").open("a") as astute:
+        astute.write(f"array: {PLUGIN}")
+    assert cli("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue").code == 0
+    with open_services(cli.state, CALLERS) as services:
+        assert send(services.admin, "PUT", "/v1.0/green", OPERATOR).status == 201
+        assert send(services.admin, "POST", f"{ASTUTE}/action/move?dest=green", OPERATOR).status == 303
+        for name in ("plugins/array", "override/common"):
+            assert read(services, NODE_URL.replace("astute", name)).json["effective"] == {"copy": MASK}
+
+
 def test_mask_cannot_be_stored_as_a_value(services: Services) -> None:
     assert contains_mask(read(services).json["effective"]["nova"])
 
@@ -127,7 +166,7 @@ def test_response_does_not_depend_on_a_secret(services: Services) -> None:
 
 def test_condition_does_not_confirm_a_guess(services: Services) -> None:
     """A tenant that guessed the passwords could compute the ETag that operators get."""
-    guessed_etag = send(services.admin, "GET", NODE_URL, {"HTTP_X_AUTH_TOKEN": "operator"}).headers["etag"]
+    guessed_etag = send(services.admin, "GET", NODE_URL, OPERATOR).headers["etag"]
     assert read(services, HTTP_IF_MATCH=guessed_etag).status == 412
     assert read(services, HTTP_IF_NONE_MATCH=guessed_etag).status == 200
     assert read(services, HTTP_IF_NONE_MATCH=read(services).headers["etag"]).status == 304
@@ -146,7 +185,7 @@ def test_status_details_and_metadata_are_masked(services: Services) -> None:
         statuses = {"astute": (Status.ERROR, "amqp://nova:CANARY@host is down"), "globals": (Status.ERROR, "no reply")}
         registry.set_status(create_change_info(), 1, statuses, None)
     for url in ("/v1.0/blue", "/v1.0/blue/resources", "/v1.0/blue/environments/1", ASTUTE, NODE_URL):
-        assert b"CANARY" in send(services.admin, "GET", url, {"HTTP_X_AUTH_TOKEN": "operator"}).body
+        assert b"CANARY" in send(services.admin, "GET", url, OPERATOR).body
         reply = read(services, url)
         assert b"CANARY" not in reply.body
         assert (reply.status, int(reply.headers["content-length"])) == (200, len(reply.body))

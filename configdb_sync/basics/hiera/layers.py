@@ -34,6 +34,11 @@ def is_caller_specific(data_source: str) -> bool:
     return f"{data_source.rpartition('/')[0]}/*" in _CALLER_VARIABLES
 
 
+def is_plugin_file(data_source: str) -> bool:
+    """Return whether a data source is written by plugin tasks."""
+    return data_source.startswith("plugins/") or data_source == "override/plugins"
+
+
 def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]:
     """Return the layout of a node's ``/etc/hiera`` (Fuel 9 or 10), and facts such as the node's ID.
 

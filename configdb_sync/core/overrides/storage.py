@@ -116,16 +116,17 @@ class OverrideStorage:
             return base
         bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
         bookkeeping = {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
-        return build_masker(base, bookkeeping, rule_set, self._iter_documents(level_paths))
+        documents = (document for _, _, document in self.iter_documents(level_paths))
+        return build_masker(base, bookkeeping, rule_set, documents)
 
-    def _iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[Document]:
-        """Yield the values and overrides at these levels and above them."""
+    def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[str, str, Document]]:
+        """Yield ``(data source, kind, document)`` for the values and overrides at these levels and above them."""
         documents = DocumentCache(self.client, self.environment_id)
         for levels in dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1)):
             etags = self.client.get_etags(self.environment_id, levels)
             for name in self.data_sources:
-                yield documents.read(levels, self.definitions[name], "values", etags)
-                yield documents.read(levels, self.definitions[name], "overrides", etags)
+                for kind in ("values", "overrides"):
+                    yield name, kind, documents.read(levels, self.definitions[name], kind, etags)
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag.

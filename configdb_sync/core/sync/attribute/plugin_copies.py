@@ -25,7 +25,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.layers import is_caller_specific
+from configdb_sync.basics.hiera.layers import is_caller_specific, is_plugin_file
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.overrides.ledger import PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import Documents
@@ -35,11 +35,6 @@ from configdb_sync.core.sync.attribute.base_values import NodeValues, compute_va
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey
-
-
-def is_plugin_file(data_source: str) -> bool:
-    """Return whether a data source is written by plugin tasks."""
-    return data_source.startswith("plugins/") or data_source == "override/plugins"
 
 
 def is_operator_file(data_source: str) -> bool:

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.hiera.layers import is_plugin_file
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS
 from configdb_sync.errors import ConfigDBSyncError
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
 
 _LOG = logging.getLogger(__name__)
-_PLUGIN_PREFIXES = ("plugins/", "override/plugins")
 _REPORT_DELAY_SECONDS = 60
 """How long Nailgun may take to record that a task has started. A short task has written its file by then."""
 
@@ -123,7 +123,7 @@ class DeploymentHistory:
     def _may_have_written(self, deployment: Transaction | None, node_id: str, data_source: str, stage: Stage) -> bool:
         """Return whether a deployment that ended after ``stage`` may have regenerated a file since that stage."""
         is_globals = data_source == GLOBALS and stage is Stage.PRE
-        if not is_globals and not data_source.startswith(_PLUGIN_PREFIXES):
+        if not is_globals and not is_plugin_file(data_source):
             return False
         runs = () if deployment is None else self._list_task_runs(deployment, node_id)
         if deployment is None or self.nailgun is None:

@@ -1,0 +1,98 @@
+"""Free text from other plugins is masked for tenants, and Fuel's own data remains readable (T17)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from configdb_sync.basics.common.masking import Masker, erase_digests
+from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets
+
+MASK = "<masked 00000000>"
+TOKEN = "7c1e90ab-52d4-f3a8-06be-91d27c44e0f5"
+METADATA = {"class": "plugin", "label": "Disk array", "plugin_version": "3.0.0", "plugin_id": 4, "enabled": True}
+
+
+def mask(**documents: Any) -> Any:
+    """Return a node's documents as a tenant sees them. ``__`` in the name of a data source means ``/``."""
+    scan = PluginScan()
+    for name, document in documents.items():
+        scan.add(name.replace("__", "/"), "values", document)
+    secrets = scan.finish()
+    return {
+        name: erase_digests(secrets.extend_masker(Masker(b"key"), name.replace("__", "/"), document).mask((), document))
+        for name, document in documents.items()
+    }
+
+
+def build_settings(value: Any) -> dict[str, Any]:
+    return {"array": {"metadata": METADATA, "field": value}}
+
+
+def build_deployment_data(value: Any) -> dict[str, Any]:
+    """Put a value in every place where Nailgun serializes a plugin's field."""
+    node = {"uid": "2", "role": "compute", "bmc": {"field": value}}
+    return {
+        "array": {"metadata": {**METADATA, "versions": [{"field": {"value": value}}]}, "field": value},
+        "nodes": [node],
+        "network_metadata": {"nodes": {"node-2": {"uid": "2", "network_roles": {"ex": "10.0.0.2"}}}},
+        "network_scheme": {
+            "interfaces": {"eth0": {"vendor_specific": {"driver": "e1000", "field": value}}},
+            "transformations": [{"action": "add-bond", "interface_properties": {"vendor_specific": {"field": value}}}],
+            "endpoints": {"br-ex": {"vendor_specific": {"phy_interfaces": ["eth0"]}}},
+        },
+    }
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        *((text, MASK) for text in (TOKEN, "word", "1234", "10.0.0.2", "two\nlines")),
+        (["one", "two"], [MASK, MASK]),
+        ({"name": "a.lic", "content": "text"}, {"name": MASK, "content": MASK}),
+        *((value, value) for value in (True, "false", 8080, "", None)),
+    ],
+)
+def test_text_is_masked_in_every_kind_of_field(value: Any, expected: Any) -> None:
+    assert mask(astute=build_deployment_data(value))["astute"] == build_deployment_data(expected)
+
+
+def test_block_that_is_newer_than_the_scan_is_masked() -> None:
+    assert PluginSecrets().extend_masker(Masker(b"key"), "astute", build_settings("word")).is_secret(["array", "field"])
+
+
+def test_own_settings_are_visible() -> None:
+    document = {"configdb-sync": {"metadata": METADATA, "configdb": "embedded"}}
+    assert mask(astute=document)["astute"] == document
+
+
+@pytest.mark.parametrize("data_source", ["plugins__array", "override__plugins"])
+def test_plugin_file_shows_only_values_that_are_known_to_be_public(data_source: str) -> None:
+    astute = {**build_settings("word"), "access": {"user": "admin", "password": "sesame"}}
+    hidden = ["word", "https://array/word", "d29yZA==", "outdated", 482913, "sesame"]
+    visible = ["admin", "10.9.0.1", "10.9.0.0/24", 8086, "8086", False]
+    document = mask(astute=astute, **{data_source: {"hidden": hidden, "visible": visible, TOKEN: 1}})[data_source]
+    assert document == {"hidden": [MASK] * len(hidden), "visible": visible, "<masked 00000002>": 1}
+
+
+@pytest.mark.parametrize(
+    ("source", "copy"),
+    [
+        ({"astute": build_settings(TOKEN)}, f"https://array/{TOKEN}/volumes"),
+        ({"cluster": build_settings(f"host=array\napi={TOKEN}")}, TOKEN),
+        ({"astute": build_settings("open sesame")}, "https://array/?q=open%20sesame"),
+        ({"astute": {"nodes": build_deployment_data("open sesame")["nodes"]}}, "open sesame"),
+        ({"override__common": {"array": {"field": "open sesame"}}, "astute": build_settings("")}, "open sesame"),
+        ({"astute": build_settings("rotated"), "plugins__array": {"outdated": TOKEN}}, TOKEN),
+    ],
+)
+def test_copy_in_another_data_source_is_masked(source: dict[str, Any], copy: str) -> None:
+    assert mask(**source, globals={"copy": copy})["globals"] == {"copy": MASK}
+
+
+@pytest.mark.parametrize("name", ["admin", "10.0.0.0/24", "RegionOne", "primary-controller", "enp129s0f1", "a.example"])
+def test_setting_does_not_hide_a_name_that_fuel_uses(name: str) -> None:
+    fuel_data = {"note": f"uses {name}", "names": {name: name}}
+    documents = mask(astute=build_settings(name) | fuel_data, globals=fuel_data)
+    assert documents == {"astute": build_settings(MASK) | fuel_data, "globals": fuel_data}
