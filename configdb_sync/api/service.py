@@ -139,8 +139,9 @@ class ServiceApi:
         except UnknownNameError:
             return {}
         with closing(self.session.open_database()) as database:
-            last_run_ids = [run.id for run in RunStore(database, self.session.clock).list_recent(environment_id, 1)]
-        revision = ".".join([str(storage.read_rules().revision), *last_run_ids])
+            last_runs = RunStore(database, self.session.clock).list_recent(environment_id, 1)
+        # A sync is recorded before it writes any data, so the revision must change again when the sync ends.
+        revision = ".".join([str(storage.read_rules().revision), *(f"{run.id}.{run.outcome}" for run in last_runs)])
         return dict.fromkeys(storage.definitions.values(), revision)
 
     @contextmanager

@@ -13,9 +13,11 @@ import pytest
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.masking import contains_mask
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.overrides.secrets import add_secret_fields
 from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.infrastructure.web.access import Caller
 from configdb_sync.tenants.status import Status
 from tests.isolation.callers import KnownCallers, build_caller
@@ -142,6 +144,28 @@ def test_new_secret_of_another_node_is_masked_at_once(services: Services) -> Non
     assert read(services).json["effective"]["note"] == "CANARY-later"
     store(services, "3", "globals", ipmi_password="CANARY-later")
     assert read(services).json["effective"]["note"] == MASK
+
+
+@pytest.mark.slow
+def test_secrets_that_were_collected_during_a_sync_are_collected_again(
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """If ConfigDB has no revisions, only the sync history shows that the data has changed."""
+    monkeypatch.setattr(ConfigDBClient, "get_definition_revisions", lambda *_: None)
+    hiera = create_node_tree(tmp_path / "nodes", "2", 1, override__common=f"copy: {PLUGIN['api']}")
+    sync = ("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue")
+    assert cli(*sync).code == 0
+    with (hiera / "astute.yaml").open("a") as astute:
+        astute.write(f"array: {PLUGIN}")
+    url, early_replies = NODE_URL.replace("astute", "override/common"), []
+    with open_services(cli.state, CALLERS) as services:
+        # A sync calls this method just before it uploads the values.
+        monkeypatch.setattr(
+            RemoteEnvironment, "store_secret_fields", lambda _: early_replies.append(read(services, url))
+        )
+        assert cli(*sync).code == 0
+        assert early_replies[0].json["effective"] == {"copy": PLUGIN["api"]}
+        assert read(services, url).json["effective"] == {"copy": MASK}
 
 
 def test_copy_of_the_services_own_password_is_masked(services: Services) -> None:
