@@ -75,9 +75,7 @@ class Outbox:
             return []
         host = socket.gethostname()
         holder = f"{host}/{os.getpid()}/{generate_message_id()}"
-        lease = Lease(
-            self.registry.database, "outbox", holder, host, self.clock, _has_lease_holder_exited, trust_expiry=True
-        )
+        lease = Lease(self.registry.database, "outbox", holder, host, self.clock, _has_lease_holder_exited)
         current_lease = lease.try_acquire()
         if current_lease is not None:
             raise BusyError(

@@ -1,27 +1,29 @@
-"""Locks that allow one sync per environment at a time (U14).
+"""Locks that allow one sync per environment at a time (U14, R9).
 
 A file lock excludes other processes on the same machine. The kernel releases it when its holder exits.
 
-A *lease* excludes processes on other masters. It is a database row that its holder renews periodically. A waiting
-process may take over the lease if the row has not changed for ``LEASE_SECONDS``. The process measures this period with
-its monotonic clock, so incorrect system clocks do not matter. If the holder is known to have exited, the lease is taken
-over immediately.
+A *lease* excludes processes on other masters. It is a database row with an expiry time, which its holder renews
+periodically. If the holder is known to have exited, the lease is taken over immediately.
+
+A jump of the clock can make a live lease look expired, so two rules use only monotonic clocks. A process takes over an
+expired lease only after it has seen no renewal for ``CONFIRM_SECONDS``. A holder starts new work only within
+``CONFIRM_SECONDS`` of a renewal.
 """
 
 from __future__ import annotations
 
 import fcntl
+import math
 import os
 import stat
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
-from sqlalchemy.exc import IntegrityError
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError
@@ -29,15 +31,13 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.schema import LEASES, read_shared_time
 
 LEASE_SECONDS = 60.0
-"""The number of seconds after its last renewal at which a lease expires.
-
-The expiry time is also stored in the lease's row, for callers that cannot wait to see whether the lease is renewed.
-"""
-RENEW_INTERVAL_SECONDS = 15.0
+"""The number of seconds after its last renewal at which a lease expires."""
+CONFIRM_SECONDS = 5.0
+"""The number of seconds for which a renewal excludes other holders, whatever the wall clock shows."""
+RENEW_INTERVAL_SECONDS = 2.0
 _LEASE_POLL_SECONDS = 1.0
 _LOCK_POLL_SECONDS = 0.2
 _LOCK_HINT = "choose another state directory with --state DIR"
-_MAX_RECORDED_HOLDERS = 8
 _MAX_LOCK_FILE_BYTES = 4096
 
 
@@ -54,11 +54,27 @@ def process_exists(pid: int) -> bool:
 
 @dataclass(frozen=True)
 class LeaseHolder:
-    """The current holder of a lease, as stored in ``LEASES``."""
+    """The current holder of a lease, as stored in ``LEASES``, and the Unix time at which the row was read."""
 
     holder: str
     host: str
     until: float
+    read_at: float = field(compare=False)
+
+    def is_alive(self, margin: float = 0.0) -> bool:
+        """Return whether the lease had more than ``margin`` seconds left when it was read."""
+        # An expiry time that is too far in the future was written under a different clock.
+        return self.read_at + margin < self.until <= self.read_at + LEASE_SECONDS
+
+
+def read_leases(connection: Connection, clock: Clock) -> dict[str, LeaseHolder]:
+    """Return the holders of all leases, including expired leases, keyed by the lease's name."""
+    rows = connection.execute(sa.select(LEASES)).all()
+    if not rows:
+        return {}
+    # Read the time last. Otherwise, a lease that was renewed in between would seem to come from a different clock.
+    now = read_shared_time(connection, clock)
+    return {row.name: LeaseHolder(row.holder, row.host, row.until, now) for row in rows}
 
 
 @dataclass
@@ -69,8 +85,6 @@ class Lease:
         name: The name of the locked resource.
         holder: The ID of this holder. For an environment's lease, this is a run ID.
         has_exited: A function that returns whether another holder on this host has exited.
-        trust_expiry: Whether to take over a lease immediately if its stored expiry time has passed. Normally, a caller
-            waits to see whether the holder renews the lease. Set this if the caller cannot wait.
     """
 
     database: Database
@@ -79,73 +93,70 @@ class Lease:
     host: str
     clock: Clock
     has_exited: Callable[[str], bool] = lambda _: False
-    trust_expiry: bool = False
-    _valid_until: float = 0.0
+    _renewed_at: float = -math.inf
     _lost: bool = False
     _released: threading.Event = field(default_factory=threading.Event, repr=False)
 
     def check(self) -> None:
-        """Raise ``BusyError`` if the lease may have been lost, in which case no new work must be started."""
-        if self._lost or self.clock.monotonic() >= self._valid_until:
-            raise BusyError(
-                f"this run lost its lock on {self.name}, because the lock could not be renewed in time",
-                hint="check that the database is reachable, and try again",
-            )
+        """Raise ``BusyError`` if the lease may have been lost, in which case no new work must be started.
+
+        If the background renewal is late, this method renews the lease. Do not call it inside a write transaction.
+        """
+        reason, hint = "the lock could not be renewed in time", "check that the database is reachable, and try again"
+        deadline = self._renewed_at + LEASE_SECONDS
+        while not self._lost and (now := self.clock.monotonic()) < deadline:
+            if now < self._renewed_at + CONFIRM_SECONDS:
+                return
+            try:
+                self.renew()
+            except ConfigDBSyncError as error:
+                reason, hint = error.message, error.hint or hint
+                break
+        raise BusyError(f"this run lost its lock on {self.name}, because {reason}", hint=hint)
 
     def acquire(self, wait: float) -> None:
-        """Acquire the lease within ``wait`` seconds. On timeout, raise a ``BusyError`` that names the holder."""
-        deadline = self.clock.monotonic() + wait
-        last_holder: LeaseHolder | None = None
-        unchanged_since = 0.0
-        while True:
-            now = self.clock.monotonic()
-            holder = self.try_acquire(last_holder if now - unchanged_since >= LEASE_SECONDS else None)
-            if holder is None:
-                return
-            if holder != last_holder:
-                last_holder, unchanged_since = holder, now
-            remaining_seconds = deadline - self.clock.monotonic()
-            if remaining_seconds <= 0:
-                raise _build_busy_error(self.name, wait, f"run {holder.holder} on {holder.host}")
-            self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining_seconds))
+        """Acquire the lease like ``try_acquire``. On timeout, raise a ``BusyError`` that names the holder."""
+        if (holder := self.try_acquire(wait)) is not None:
+            raise _build_busy_error(self.name, wait, f"run {holder.holder} on {holder.host}")
 
-    def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
-        """Try to acquire the lease without waiting. Return None on success, and otherwise the current holder.
+    def try_acquire(self, wait: float = 0.0) -> LeaseHolder | None:
+        """Wait up to ``wait`` seconds for the lease. Return None on success, and otherwise the current holder.
 
-        To take over an abandoned lease, pass the holder that an earlier call returned as ``stale_holder``. The takeover
-        succeeds if that holder has not renewed the lease in the meantime.
+        An abandoned lease is taken over even if ``wait`` is 0, which takes up to ``CONFIRM_SECONDS`` longer (R9).
         """
+        deadline = self.clock.monotonic() + wait
+        while (holder := self._claim()) is not None:
+            if not holder.is_alive(margin=CONFIRM_SECONDS):
+                self.clock.sleep(CONFIRM_SECONDS)
+                holder = self._claim(stale_holder=holder)
+            remaining_seconds = deadline - self.clock.monotonic()
+            if holder is None or remaining_seconds <= 0:
+                break
+            self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining_seconds))
+        return holder
+
+    def _claim(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
+        """Take the lease if it is free or its row still equals ``stale_holder``. Otherwise, return its holder."""
         started_at = self.clock.monotonic()
 
         def claim_if_available(connection: Connection) -> LeaseHolder | None:
-            now = read_shared_time(connection, self.clock)
-            new_values = {"holder": self.holder, "host": self.host, "until": now + LEASE_SECONDS}
-            row = connection.execute(
-                sa.select(LEASES.c.holder, LEASES.c.host, LEASES.c.until).where(LEASES.c.name == self.name)
-            ).first()
-            if row is None:
-                connection.execute(sa.insert(LEASES).values(name=self.name, **new_values))
-                return None
-            current_holder = LeaseHolder(*row)
-            # An expiry time that is too far in the future was written under a different clock.
-            is_expired = self.trust_expiry and not now < current_holder.until <= now + LEASE_SECONDS
-            if (
-                is_expired
-                or current_holder == stale_holder
-                or (current_holder.host == self.host and self.has_exited(current_holder.holder))
-            ):
-                conditions = [LEASES.c[name] == value for name, value in vars(current_holder).items()]
-                is_unchanged = sa.and_(LEASES.c.name == self.name, *conditions)
-                if connection.execute(sa.update(LEASES).where(is_unchanged).values(new_values)).rowcount:
-                    return None
-            return current_holder
+            current = read_leases(connection, self.clock).get(self.name)
+            if current is not None:
+                if current != stale_holder and not (current.host == self.host and self.has_exited(current.holder)):
+                    return current
+                # If the row has changed since it was read, it stays. The INSERT then fails, and the claim is retried.
+                connection.execute(
+                    sa.delete(LEASES).filter_by(name=self.name, holder=current.holder, until=current.until)
+                )
+            until = read_shared_time(connection, self.clock) + LEASE_SECONDS
+            connection.execute(
+                sa.insert(LEASES).values(name=self.name, holder=self.holder, host=self.host, until=until)
+            )
+            return None
 
-        try:
-            current_holder = self.database.write(claim_if_available)
-        except IntegrityError:
-            current_holder = LeaseHolder("unknown", "another master", 0.0)
+        current_holder = self.database.write(claim_if_available, retry_on_conflict=True)
         if current_holder is None:
-            self._valid_until = started_at + LEASE_SECONDS
+            self._renewed_at = started_at
         return current_holder
 
     def renew(self) -> None:
@@ -159,7 +170,7 @@ class Lease:
             ).rowcount
 
         if self.database.write(extend_expiry):
-            self._valid_until = started_at + LEASE_SECONDS
+            self._renewed_at = started_at
         else:
             self._lost = True
 
@@ -214,8 +225,9 @@ def lock_environment(
     Waits up to ``wait`` seconds in total for the two locks, and then raises ``BusyError``.
     """
     started_at = clock.monotonic()
-    with acquire_file_lock(directory, environment_id, wait, clock, holder) as finished_holders:
-        lease = Lease(database, format_lease_name(environment_id), holder, host, clock, finished_holders.__contains__)
+    with acquire_file_lock(directory, environment_id, wait, clock) as descriptor:
+        lease = Lease(database, format_lease_name(environment_id), holder, host, clock)
+        _record_holder(descriptor, lease)
         lease.acquire(max(0.0, wait - (clock.monotonic() - started_at)))
         with lease.keep_alive():
             yield lease
@@ -233,11 +245,11 @@ def lock_rollout(
     with ExitStack() as stack:
         try:
             # Wait briefly, because `is_rollout_locked` also acquires the file lock for a moment.
-            finished_holders = stack.enter_context(
-                acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, holder, prefix="rollout")
+            descriptor = stack.enter_context(
+                acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout")
             )
-            name = _format_rollout_lease_name(environment_id)
-            lease = Lease(database, name, holder, host, clock, finished_holders.__contains__, trust_expiry=True)
+            lease = Lease(database, _format_rollout_lease_name(environment_id), holder, host, clock)
+            _record_holder(descriptor, lease)
             lease.acquire(0.0)
         except BusyError:
             raise BusyError(
@@ -255,20 +267,17 @@ def is_rollout_locked(database: Database, directory: Path, environment_id: int, 
     If the holder has died, this is detected immediately on the same machine, and within ``LEASE_SECONDS`` on other
     masters. Raises ``StateError`` if the lock cannot be checked.
     """
-    query = sa.select(LEASES.c.holder, LEASES.c.host, LEASES.c.until)
-    query = query.where(LEASES.c.name == _format_rollout_lease_name(environment_id))
     try:
         # Wait briefly, because a concurrent call of this function may hold the file lock for a moment.
-        with acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout") as holders:
-            finished_holders = holders
+        with acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout") as descriptor:
+            finished_holders = _read_holders(descriptor)
     except BusyError:
         return True
-    row, now = database.read(
-        lambda connection: (connection.execute(query).first(), read_shared_time(connection, clock))
-    )
-    if row is None or (row.host == host and row.holder in finished_holders):
+    leases = database.read(lambda connection: read_leases(connection, clock))
+    current = leases.get(_format_rollout_lease_name(environment_id))
+    if current is None or (current.host == host and current.holder in finished_holders):
         return False
-    return bool(now < row.until <= now + LEASE_SECONDS)
+    return current.is_alive()
 
 
 def _format_rollout_lease_name(environment_id: int) -> str:
@@ -277,17 +286,15 @@ def _format_rollout_lease_name(environment_id: int) -> str:
 
 @contextmanager
 def acquire_file_lock(
-    directory: Path, environment_id: int, wait: float, clock: Clock, run_id: str = "", *, prefix: str = "environment"
-) -> Iterator[frozenset[str]]:
+    directory: Path, environment_id: int, wait: float, clock: Clock, *, prefix: str = "environment"
+) -> Iterator[int]:
     """Hold an environment's file lock in the state directory, waiting up to ``wait`` seconds for it.
 
     Args:
-        run_id: The holder ID to record in the lock file, where later holders can read it.
         prefix: The prefix of the lock file's name.
 
     Yields:
-        The run IDs of the last few holders of this lock. These runs have ended, so the caller can immediately take over
-            any database lease that they left behind.
+        The lock file's descriptor.
 
     Raises:
         BusyError: The lock was not acquired in time.
@@ -313,7 +320,7 @@ def acquire_file_lock(
                 clock.sleep(min(_LOCK_POLL_SECONDS, remaining_seconds))
             except OSError as error:
                 raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
-        yield frozenset(_record_holder(descriptor, run_id))
+        yield descriptor
     finally:
         os.close(descriptor)
 
@@ -325,13 +332,21 @@ def _build_busy_error(lock_name: str, wait: float, holder: str = "another run") 
     )
 
 
-def _record_holder(descriptor: int, run_id: str) -> list[str]:
-    """Append a run ID to the lock file, and return the IDs of the most recent previous holders."""
-    previous_holders = (
-        os.pread(descriptor, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()[-_MAX_RECORDED_HOLDERS:]
-    )
-    if run_id:
-        text = "".join(f"{holder}\n" for holder in [*previous_holders, run_id]).encode("ascii", "replace")
+def _read_holders(descriptor: int) -> list[str]:
+    """Return the run IDs in a lock file. These runs have ended, because the caller now holds the file lock."""
+    return os.pread(descriptor, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()
+
+
+def _record_holder(descriptor: int, lease: Lease) -> None:
+    """Record a lease's holder in the lock file, and let the lease replace the file's earlier holders immediately.
+
+    An earlier holder stays in the file for as long as its lease exists, however many attempts to replace it fail.
+    """
+    lease_holders = lease.database.read(lambda connection: set(connection.scalars(sa.select(LEASES.c.holder))))
+    finished_holders = lease_holders.intersection(_read_holders(descriptor))
+    lease.has_exited = finished_holders.__contains__
+    text = "".join(f"{holder}\n" for holder in [*finished_holders, lease.holder]).encode("ascii", "replace")
+    # The disk may be full. The record only saves the next holder from waiting for the lease to expire.
+    with suppress(OSError):
         os.pwrite(descriptor, text, 0)
         os.ftruncate(descriptor, len(text))
-    return previous_holders

@@ -23,15 +23,13 @@ from configdb_sync.basics.common.jsonvalues import compress_json, decompress_jso
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.lease import LEASE_SECONDS, process_exists
+from configdb_sync.infrastructure.store.lease import process_exists, read_leases
 from configdb_sync.infrastructure.store.schema import (
-    LEASES,
     OPEN_PROBLEMS,
     RUN_NODES,
     RUN_REPORTS,
     RUNS,
     get_next_number,
-    read_shared_time,
 )
 
 DONE = "done"
@@ -518,14 +516,11 @@ class RunStore:
             lease_holders = self._list_lease_holders(connection)
             return [self._row_to_run(row, lease_holders) for row in connection.execute(query)]
 
-        return self._database.read(read_runs)
+        # Without a snapshot, a run that starts between the two queries would seem to have died.
+        return self._database.read(read_runs, snapshot=True)
 
     def _list_lease_holders(self, connection: Connection) -> frozenset[str]:
-        # Ignore an expiry time that is too far in the future: it was written when the clock had a different setting,
-        # and an active run would have renewed its lease since.
-        now = read_shared_time(connection, self._clock)
-        is_valid = LEASES.c.until.between(now, now + LEASE_SECONDS)
-        return frozenset(connection.execute(sa.select(LEASES.c.holder).where(is_valid)).scalars())
+        return frozenset(lease.holder for lease in read_leases(connection, self._clock).values() if lease.is_alive())
 
     def _row_to_run(self, row: Row[Any], lease_holders: frozenset[str]) -> StoredRun:
         values = row._asdict()

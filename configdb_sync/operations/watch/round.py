@@ -136,7 +136,7 @@ class Watch:
 
         Raises ``BusyError`` if another watcher holds the lease.
         """
-        lease = Lease(self.database, LEASE_NAME, holder, host, self.clock, trust_expiry=True)
+        lease = Lease(self.database, LEASE_NAME, holder, host, self.clock)
         lease.acquire(0.0)
         with lease.keep_alive():
             yield

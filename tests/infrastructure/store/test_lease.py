@@ -1,4 +1,4 @@
-"""Masters that share a database run one at a time in each environment (U14)."""
+"""Masters that share a database run one at a time in each environment (U14), and abandoned leases end (R9)."""
 
 from __future__ import annotations
 
@@ -12,15 +12,17 @@ from unittest import mock
 import pytest
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.errors import BusyError
+from configdb_sync.errors import BusyError, StateError
 from configdb_sync.infrastructure.store import lease as lease_module
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import (
+    CONFIRM_SECONDS,
     LEASE_SECONDS,
     Lease,
     format_lease_name,
     is_rollout_locked,
+    lock_environment,
     lock_rollout,
 )
 from configdb_sync.infrastructure.store.schema import LEASES
@@ -123,37 +125,82 @@ def test_keep_alive_renews_and_releases(store_database: Database, monkeypatch: p
     assert store_database.read(lambda connection: connection.execute(LEASES.select()).all()) == []
 
 
+def shift_wall_clock(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + seconds)
+
+
 @pytest.mark.parametrize("days", [-31, 31])
-def test_clock_change_does_not_affect_a_waiting_master(
-    store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
+def test_clock_jump_does_not_take_the_lease_from_a_live_holder(
+    database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
 ) -> None:
-    clock_offset = 0.0
-    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
-    lease = create_lease(store_database, clock, "req-1")
+    lease = create_lease(database, clock, "req-1")
     lease.acquire(wait=0)
-    clock_offset = days * 86400.0
+    shift_wall_clock(monkeypatch, days * 86400)
+
+    def sleep_while_holder_renews(seconds: float) -> None:
+        clock.advance(seconds)
+        if seconds > lease_module.RENEW_INTERVAL_SECONDS:
+            lease.renew()
+
+    monkeypatch.setattr(clock, "sleep", sleep_while_holder_renews)
     with pytest.raises(BusyError, match="req-1"):
-        create_lease(store_database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS / 2)
+        create_lease(database, clock, "req-2", host="two").acquire(wait=0)
     lease.check()
-    lease.renew()
-    create_lease(store_database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS + 2)
 
 
 @pytest.mark.parametrize("days", [-31, 31])
-def test_trust_expiry_takes_over_an_expired_lease(
-    store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
+def test_holder_that_stalls_during_a_clock_jump_starts_no_more_work(
+    database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
 ) -> None:
-    """An expiry time too far in the future comes from another clock, and counts as expired too."""
-    clock_offset = 0.0
-    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
-    create_lease(store_database, clock, "one").acquire(wait=0)
-    lease = create_lease(store_database, clock, "two", host="two")
-    lease.trust_expiry = True
-    assert (holder := lease.try_acquire()) is not None
-    assert (holder.holder, holder.host) == ("one", "one")
-    clock_offset = days * 86400.0
-    assert lease.try_acquire() is None
-    lease.check()
+    lease = create_lease(database, clock, "req-1")
+    lease.acquire(wait=0)
+    shift_wall_clock(monkeypatch, days * 86400)
+    create_lease(database, clock, "req-2", host="two").acquire(wait=0)
+    with (
+        mock.patch.object(database, "write", side_effect=StateError("unreachable", "retry")),
+        pytest.raises(BusyError, match="unreachable"),
+    ):
+        lease.check()
+    with pytest.raises(BusyError, match="lost its lock"):
+        lease.check()
+
+
+def test_caller_that_cannot_wait_takes_over_an_abandoned_lease(
+    database: Database, clock: ManualClock, tmp_path: Path
+) -> None:
+    create_lease(database, clock, "req-1").acquire(wait=0)
+    clock.advance(LEASE_SECONDS - CONFIRM_SECONDS)
+    with lock_environment(database, tmp_path, 5, holder="req-2", host="two", wait=0, clock=clock):
+        assert clock.elapsed == pytest.approx(LEASE_SECONDS)
+
+
+def test_failed_attempts_do_not_delay_the_takeover_on_the_same_host(
+    database: Database, clock: ManualClock, tmp_path: Path
+) -> None:
+    lock = partial(lock_environment, database, tmp_path, 5, host="one", wait=0, clock=clock)
+    with mock.patch.object(Lease, "release", lambda lease: lease._released.set()), lock(holder="req-first"):
+        pass
+    with mock.patch.object(database, "write", side_effect=StateError("full", "free space")):
+        for number in range(20):
+            with pytest.raises(StateError), lock(holder=f"req-{number}"):
+                pass
+    with lock(holder="req-last"):
+        assert clock.elapsed == 0
+
+
+def test_lease_that_is_renewed_while_it_is_read_is_alive(
+    database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lease = create_lease(database, clock, "req-1")
+    lease.acquire(wait=0)
+
+    def read_time_and_renew(*_: object) -> float:
+        shift_wall_clock(monkeypatch, 0.05)
+        lease.renew()
+        return clock.now().timestamp()
+
+    monkeypatch.setattr(lease_module, "read_shared_time", read_time_and_renew)
+    assert database.read(lambda connection: lease_module.read_leases(connection, clock))[lease.name].is_alive()
 
 
 def test_rollout_is_locked_only_while_its_process_holds_the_lock(
