@@ -31,7 +31,8 @@ _PHASE_DESCRIPTIONS: dict[str | None, str] = {
 The ``connect`` phase is omitted, because its messages already start with "cannot connect".
 """
 
-_FULL_DISK_HINT = "free up space on the full disk, and try again"
+FULL_DISK_HINT = "free up space on the full disk, and try again"
+"""The hint that marks an error as caused by a full disk, also in the message of an HTTP response (R9)."""
 _SQLITE_FULL_DISK_ERRORS = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
 """The SQLite errors that indicate a full disk.
 
@@ -58,6 +59,7 @@ def is_handling_full_disk() -> bool:
             (isinstance(error, OSError) and error.errno in {errno.ENOSPC, errno.EDQUOT})
             or getattr(error, "sqlite_errorname", None) in _SQLITE_FULL_DISK_ERRORS
             or getattr(error, "sqlstate", None) == _POSTGRESQL_FULL_DISK_STATE
+            or getattr(error, "hint", None) == FULL_DISK_HINT
         ):
             return True
         error = error.__context__  # Unlike __cause__, this is always set and has no cycles.
@@ -91,7 +93,7 @@ class ConfigDBSyncError(Exception):
 
     def __post_init__(self) -> None:
         if is_handling_full_disk():
-            self.hint = _FULL_DISK_HINT
+            self.hint = FULL_DISK_HINT
 
     def __str__(self) -> str:
         context_fields = {

@@ -13,7 +13,7 @@ from http import HTTPStatus
 from wsgiref.types import StartResponse, WSGIEnvironment
 
 from configdb_sync.basics.common.clock import generate_request_id
-from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.errors import ConfigDBSyncError, is_handling_full_disk
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import OPERATOR_RULE, SECRETS_RULE
 from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, TokenBuckets, build_forbidden_error
@@ -21,6 +21,7 @@ from configdb_sync.infrastructure.web.errors import (
     INTERNAL_ERROR_MESSAGE,
     MAX_METHOD_LENGTH,
     HTTPError,
+    build_full_disk_error,
     build_method_error,
     describe_with_causes,
     http_error,
@@ -62,6 +63,20 @@ def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
         code=error.status, title=HTTPStatus(error.status).phrase, message=error.message, request_id=request_id
     )
     return _set_request_id_and_reason_phrase(respond(ErrorBody(error=details), error.status, error.headers), request_id)
+
+
+def _log_and_convert_error(cause: Exception) -> HTTPError:
+    """Convert the exception that is being handled to an HTTP error for the client, and log server-side errors."""
+    if is_handling_full_disk():
+        error = build_full_disk_error(cause)
+    elif isinstance(cause, ConfigDBSyncError):
+        error = translate_error(cause)
+    else:
+        log.error("unexpected error while handling a request", exc_info=cause)
+        return http_error(500, INTERNAL_ERROR_MESSAGE)
+    if error.status >= 500:
+        log.warning("%s", describe_with_causes(error))
+    return error
 
 
 def _set_request_id_and_reason_phrase(response: ApiResponse, request_id: str) -> ApiResponse:
@@ -122,13 +137,8 @@ class TenantsApplication:
             match = ROUTER.match(target.segments)
             logged_request.tenant = match.tenant
             return self._dispatch(environ, target, match, logged_request.request_id), match
-        except ConfigDBSyncError as cause:
-            error = translate_error(cause)
-            if error.status >= 500:
-                log.warning("%s", describe_with_causes(error))
-        except Exception:
-            log.exception("unexpected error while handling a request")
-            error = http_error(500, INTERNAL_ERROR_MESSAGE)
+        except Exception as cause:
+            error = _log_and_convert_error(cause)
         if is_page:
             return pages.render_error(self.context, environ, error, logged_request.request_id), match
         if match is not None and match.template == VERSION_PATH:

@@ -10,7 +10,6 @@ from contextlib import nullcontext
 from typing import Any
 
 import msgspec
-import sqlalchemy as sa
 from msgspec import UNSET
 
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, UnavailableError
@@ -311,9 +310,8 @@ def show_root(request: Request[Query]) -> ApiResponse:
 
 
 def show_health(request: Request[Query]) -> ApiResponse:
-    """Check that the registry's database is available."""
-    request.context.registry.read(lambda connection: connection.execute(sa.select(sa.literal(1))).scalar())
-    return respond(Health(status="ok"))
+    """Check that the registry's database is available and has free space (R9)."""
+    return respond(Health(status=request.context.registry.database.check_health()))
 
 
 def show_metrics(request: Request[Query]) -> ApiResponse:

@@ -20,6 +20,8 @@ from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.multiprocess import MultiProcessCollector
 from prometheus_client.registry import Collector
 
+from configdb_sync.basics.common.private_files import is_disk_full
+
 # These labels cannot collide with a tenant ID, which never contains a slash.
 OTHER_TENANTS = "/other"
 NO_TENANT = "/none"
@@ -53,6 +55,7 @@ class RequestMetrics:
         self._directory = directory
         self._max_tenants = max_tenants
         self._labeled_tenants: frozenset[str] = frozenset()
+        self._known_series: set[object] = set()
         self._requests = _create_counter(
             "requests", "Requests by endpoint, method and status", "endpoint", "method", "status"
         )
@@ -72,14 +75,18 @@ class RequestMetrics:
     ) -> None:
         """Count a finished request."""
         label = self._select_tenant_label(tenant, is_successful=status < 400)
-        self._requests.labels(endpoint, method if method in _METHODS else "other", status).inc()
+        method = method if method in _METHODS else "other"
+        if not self._has_space_for((endpoint, method, status, label)):
+            return
+        self._requests.labels(endpoint, method, status).inc()
         self._tenant_requests.labels(label, f"{status // 100}xx").inc()
         self._tenant_bytes.labels(label).inc(body_bytes)
         self._durations.labels(endpoint).observe(seconds)
 
     def count_driver_failure(self, driver_name: str) -> None:
         """Count a failed poll of a status driver."""
-        self._driver_failures.labels(driver_name).inc()
+        if self._has_space_for(driver_name):
+            self._driver_failures.labels(driver_name).inc()
 
     def render(self, *, outbox_size: int) -> bytes:
         """Return the metrics of all workers in Prometheus's text format."""
@@ -87,6 +94,16 @@ class RequestMetrics:
         MultiProcessCollector(registry, str(self._directory))  # type: ignore[no-untyped-call]
         registry.register(_OutboxCollector(outbox_size))
         return generate_latest(registry)
+
+    def _has_space_for(self, series: object) -> bool:
+        """Return whether a combination of labels can be counted.
+
+        prometheus-client adds new labels to a sparse, memory-mapped file. On a full disk, SIGBUS would kill the worker.
+        """
+        if series not in self._known_series and is_disk_full(self._directory):
+            return False
+        self._known_series.add(series)
+        return True
 
     def _select_tenant_label(self, tenant_id: str | None, *, is_successful: bool) -> str:
         """Return a tenant's metric label.
@@ -100,7 +117,9 @@ class RequestMetrics:
         return tenant_id if tenant_id in self._labeled_tenants else OTHER_TENANTS
 
     def _reserve_tenant_label(self, tenant_id: str) -> None:
-        """Add a tenant to the list that the workers share, unless the list is full."""
+        """Add a tenant to the list that the workers share, unless the list or the disk is full."""
+        if is_disk_full(self._directory):
+            return
         with (self._directory / "tenants").open("a+", encoding="ascii") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             file.seek(0)

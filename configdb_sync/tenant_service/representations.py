@@ -214,7 +214,7 @@ class MoveAction(Body, kw_only=True):
 class Health(Body, kw_only=True):
     """The result of a health check."""
 
-    status: Literal["ok"]
+    status: Literal["ok", "disk-full"]
 
 
 class ApiRoot(Body, kw_only=True):

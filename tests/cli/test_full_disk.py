@@ -1,18 +1,27 @@
-"""R8: on a full disk, a command names that cause and blames nothing else, and it works once there is space again."""
+"""R8, R9: on a full disk, commands and servers name that cause, and work again once there is space."""
 
 from __future__ import annotations
 
 import os
 import shutil
 import subprocess
+import sys
+import tempfile
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+import requests
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import build_url
+from tests.peers import postgresql
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import create_command_line
+from tests.support.service import run_configdb_server
+from tests.tenants.support import build_environ, run_tenant_service
 
 pytestmark = pytest.mark.slow
 
@@ -21,18 +30,18 @@ FREE_KILOBYTES = (0, 36, 72, 130, 300)
 
 
 @pytest.fixture
-def disk(tmp_path: Path) -> Iterator[Path]:
+def disk() -> Iterator[Path]:
     """The mount point of a small file system."""
     if os.geteuid() != 0:
         pytest.skip("no root")
-    mount_point = tmp_path / "disk"
-    mount_point.mkdir()
-    command = ["mount", "-t", "tmpfs", "-o", "size=16m,mode=700", "tmpfs", str(mount_point)]
-    process = subprocess.run(command, check=False, capture_output=True, text=True)
-    if process.returncode:
-        pytest.skip(f"nothing can be mounted: {process.stderr.strip()}")
-    yield mount_point
-    subprocess.run(["umount", "--lazy", str(mount_point)], check=True)
+    # The user that runs PostgreSQL cannot enter pytest's directories.
+    with tempfile.TemporaryDirectory(dir="/tmp") as mount_point:
+        command = ["mount", "-t", "tmpfs", "-o", "size=16m,mode=755", "tmpfs", mount_point]
+        process = subprocess.run(command, check=False, capture_output=True, text=True)
+        if process.returncode:
+            pytest.skip(f"nothing can be mounted: {process.stderr.strip()}")
+        yield Path(mount_point)
+        subprocess.run(["umount", "--lazy", mount_point], check=True)
 
 
 def fill(disk: Path, free_kilobytes: int) -> None:
@@ -72,3 +81,64 @@ def test_error_names_the_full_disk(tmp_path: Path, disk: Path, monkeypatch: pyte
         (disk / "filler").unlink()
         assert cloud.cli("sync").code == ExitCode.OK
     assert failure_count
+
+
+@pytest.mark.parametrize(
+    "full_storage", ["state", "configdb", pytest.param("postgresql", marks=pytest.mark.needs("postgresql"))]
+)
+def test_servers_report_a_full_disk_and_recover(
+    tmp_path: Path, disk: Path, monkeypatch: pytest.MonkeyPatch, full_storage: str
+) -> None:
+    """The tenant service forwards writes to the ConfigDB server. Its metrics and usage log are also on the disk."""
+    state = (disk if full_storage == "state" else tmp_path) / "state"
+    cloud = Cloud(tmp_path / "trees", create_command_line(state, monkeypatch), dict(DEFAULT_SETTINGS))
+    with ExitStack() as stack:
+        databases = {"configdb_database": f"sqlite:///{disk}/configdb.sqlite"}
+        if full_storage == "postgresql":
+            if reason := postgresql.get_skip_reason():
+                pytest.skip(reason)
+            subprocess.run(["mount", "-o", "remount,size=80m", disk], check=True)
+            cluster = stack.enter_context(postgresql.run_cluster(parent_directory=str(disk)))
+            databases = {name: cluster.create(name) for name in ("database", "configdb_database")}
+        cloud.settings.update(databases)
+        cloud.add_node(1)
+        assert cloud.cli("sync", "--from", cloud.root).code == ExitCode.OK
+        environ = {f"CONFIGDB_SYNC_{name.upper()}": url for name, url in databases.items()} | {"TMPDIR": str(disk)}
+        url, _ = stack.enter_context(
+            run_configdb_server("--auth=none", "--workers=1", environ=build_environ(state, **environ))
+        )
+        options = (f"--configdb={url}", "--workers=1", f"--usage-log={disk}/usage")
+        tenants, _ = stack.enter_context(run_tenant_service(state, *options, **environ))
+        configdb_url = f"{url}/environments/5/nodes/node-1/resources/astute/overrides"
+        tenant_url = f"{build_url(ResourcePath('admin', 5, 'astute'))}?level=nodes=1"
+
+        def write_to_both() -> set[tuple[int, bool]]:
+            first = requests.put(configdb_url, json={"banner": os.urandom(20000).hex()}, timeout=60)
+            second = tenants.put(tenant_url, json={"banner": os.urandom(20000).hex()})
+            return {(first.status_code, "full disk" in first.text), (second.status, b"full disk" in second.body)}
+
+        def read_health() -> tuple[str, str]:
+            return requests.get(f"{url}/healthz", timeout=60).json()["status"], tenants.get("/healthz").json["status"]
+
+        fill(disk, 0)
+        for _attempt in range(5):
+            assert write_to_both() == {(503, True)}
+        assert (requests.get(configdb_url, timeout=60).status_code, tenants.get(tenant_url).status) == (200, 200)
+        assert tenants.get("/v1.0/admin").status in {200, 203}  # The status poll cannot be recorded.
+        assert read_health() == ("disk-full", "ok" if full_storage == "configdb" else "disk-full")
+        assert "full disk" in " ".join(cloud.cli("doctor").out.split())
+        (disk / "filler").unlink()
+        assert write_to_both() == {(204, False)}
+        assert read_health() == ("ok", "ok")
+
+
+def test_new_metric_labels_do_not_kill_a_worker(disk: Path) -> None:
+    script = (
+        "import pathlib, sys; from configdb_sync.tenant_service.metrics import RequestMetrics\n"
+        "metrics = RequestMetrics(pathlib.Path(sys.argv[1]), 1)\n"
+        "metrics.count_request('admin', 'GET', status=200, tenant='a', body_bytes=1, seconds=1)\n"
+        "metrics.count_driver_failure('sync')"
+    )
+    fill(disk, 0)
+    environ = {**os.environ, "PROMETHEUS_MULTIPROC_DIR": str(disk)}
+    subprocess.run([sys.executable, "-c", script, disk], env=environ, check=True)

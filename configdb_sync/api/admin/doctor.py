@@ -90,7 +90,7 @@ def run_checks(
 
 def _check_database(session: Session) -> str:
     """Verify the state database and return its redacted URL. Raises ``StateError`` if verification fails."""
-    verify_database(session.database_url, STATE_DATABASE)
+    verify_database(session.database_url, STATE_DATABASE, needs_space=True)
     with closing(session.open_database()) as database:
         encryption_note = " (encrypted)" if database.cipher.enabled else ""
     return redact_setting("database", session.settings.database or session.state.database_url) + encryption_note
@@ -122,7 +122,7 @@ def _check_rollouts(session: Session, environment_id: int | None) -> str:
 def _check_configdb(session: Session, environment_id: int | None) -> str:
     # Verify the embedded ConfigDB's database even if the client connects to a server, because a server on this machine
     # may use the same database.
-    verify_database(session.configdb_database_url, CONFIGDB_DATABASE)
+    verify_database(session.configdb_database_url, CONFIGDB_DATABASE, needs_space=True)
     synced_ids: set[int] = set()
     deleted_owners: dict[int, str] = {}
     # Errors are ignored here, because the database check has already reported them.

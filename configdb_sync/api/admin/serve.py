@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
@@ -13,7 +14,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.private_files import read_private_file
 from configdb_sync.configdb.server import app
 from configdb_sync.configdb.server.messages import ServerLimits
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.policy.enforcer import Policy
@@ -142,7 +143,7 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
     if options.auth == "token":
         token = session.state.read_token() if options.token_file is None else read_token(options.token_file)
 
-    # Each worker calls the next three functions after the fork.
+    # Each worker calls the next four functions after the fork.
     def create_access() -> Access:
         if options.auth == "none":
             access: Access = OpenAccess(options.write_role)
@@ -160,13 +161,20 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
     def open_state_database() -> Database:
         return open_store(session.database_url, connections=1)
 
+    def create_hooks(application: app.ConfigDBApplication) -> SessionHooks:
+        # SQLite needs free space to open a database that no process has open. Keep the state database open, so that
+        # node names can be resolved on a full disk. Any error is reported by the requests that need the database.
+        with suppress(ConfigDBSyncError):
+            open_state_database()
+        return SessionHooks(session, application)
+
     create_policy()  # Reports an invalid policy before the fork.
     return app.ServerSettings(
         listen=parse_listen_address(options.listen),
         transport=options.transport,
         access=create_access,
         database_url=session.configdb_database_url,
-        create_hooks=functools.partial(SessionHooks, session),
+        create_hooks=create_hooks,
         policy=create_policy,
         unauthenticated=options.auth == "none",
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),

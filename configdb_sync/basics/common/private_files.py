@@ -10,11 +10,23 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO
 
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import SettingsError, is_handling_full_disk
 
 _MAX_SYMLINKS = 40
+_MIN_FREE_BYTES = 256 << 10
 _MAX_TEXT_BYTES = 64 << 20  # The largest request body that the embedded server accepts.
 _OWNER_HINT = "use chown to give the file to this user or to root"
+
+
+def is_disk_full(directory: Path) -> bool:
+    """Return whether a directory lacks the space for a new file of 256 KiB (R9)."""
+    try:
+        # Unlike the file system's counters, an allocation also reflects quotas, inodes and reserved blocks.
+        with tempfile.TemporaryFile(dir=directory) as file:
+            os.posix_fallocate(file.fileno(), 0, _MIN_FREE_BYTES)
+    except OSError:
+        return is_handling_full_disk()
+    return False
 
 
 def has_trusted_owner(file_stat: os.stat_result) -> bool:

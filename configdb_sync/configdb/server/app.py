@@ -38,13 +38,19 @@ from configdb_sync.configdb.server.messages import (
 from configdb_sync.configdb.server.routes import OPEN_PATHS, match_route, remove_prefix
 from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.configdb.server.synced_environments import SyncHooks, call_handler
-from configdb_sync.errors import DamagedStateError, StateError
+from configdb_sync.errors import DamagedStateError, StateError, is_handling_full_disk
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.damage import build_damage_error
 from configdb_sync.infrastructure.store.database import Database, close_all_databases
 from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
 from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, OpenAccess
-from configdb_sync.infrastructure.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, describe_with_causes, http_error
+from configdb_sync.infrastructure.web.errors import (
+    INTERNAL_ERROR_MESSAGE,
+    HTTPError,
+    build_full_disk_error,
+    describe_with_causes,
+    http_error,
+)
 from configdb_sync.infrastructure.web.requests import check_unique_names, get_client_address
 
 if TYPE_CHECKING:
@@ -139,6 +145,10 @@ class ConfigDBApplication:
 
 def _log_and_convert_error(error: Exception) -> HTTPError:
     """Convert an exception to an HTTP error for the client, and log server-side errors."""
+    if is_handling_full_disk():
+        error = build_full_disk_error(error)
+    elif isinstance(error, HTTPException):
+        error = http_error(error.code or 500, error.description or error.name)
     match error:
         case HTTPError():
             if error.status >= 500:
@@ -155,8 +165,9 @@ def _log_and_convert_error(error: Exception) -> HTTPError:
         case EncryptionKeyError():
             log.error("%s", error)
             return http_error(503, f"the server cannot decrypt the stored data: {error.message}")
-        case HTTPException():
-            return http_error(error.code or 500, error.description or error.name)
+        case StateError():
+            log.warning("%s", error)
+            return http_error(503, "the state database is unavailable", ("Retry-After", "5"))
     log.error("unhandled error in request", exc_info=error)
     return http_error(500, INTERNAL_ERROR_MESSAGE)
 

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import sqlalchemy as sa
-
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.configdb.server.messages import ConfigDBRequest
-from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response
 
@@ -28,16 +25,12 @@ def show_root(_request: ConfigDBRequest) -> ApiResponse:
 
 
 def check_health(request: ConfigDBRequest) -> ApiResponse:
-    """Report whether the database is reachable."""
-    request.database.read(lambda connection: connection.execute(sa.select(sa.literal(1))).scalar())
-    return json_response({"status": "ok"})
+    """Report whether the database is reachable and has free space (R9)."""
+    return json_response({"status": request.database.check_health()})
 
 
 def show_metrics(request: ConfigDBRequest) -> ApiResponse:
     """Return the metrics in the Prometheus text format."""
     if request.render_metrics is None:
         raise http_error(404, "this server does not provide metrics")
-    try:
-        return ApiResponse(200, request.render_metrics(), content_type=METRICS_CONTENT_TYPE)
-    except StateError as error:
-        raise http_error(503, "the state database is unavailable", ("Retry-After", "5")) from error
+    return ApiResponse(200, request.render_metrics(), content_type=METRICS_CONTENT_TYPE)

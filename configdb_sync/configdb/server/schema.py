@@ -18,7 +18,7 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.errors import ConfigDBError, is_handling_full_disk
+from configdb_sync.errors import ConfigDBError
 from configdb_sync.infrastructure.store.bootstrap import TableSet, open_and_migrate
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.encryption import EncryptedBytes, EncryptedTable, EncryptedText
@@ -167,5 +167,4 @@ class DatabaseOutageError(HTTPError, ConfigDBError):
 
 def _build_outage_error() -> DatabaseOutageError:
     # Omit the driver's message, which may reveal the database's address and parameters.
-    problem = "is on a full disk" if is_handling_full_disk() else "is unavailable"
-    return DatabaseOutageError(f"the server's database {problem}", status=503, headers=(("Retry-After", "5"),))
+    return DatabaseOutageError("the server's database is unavailable", status=503, headers=(("Retry-After", "5"),))

@@ -227,7 +227,9 @@ class ApiSession:
                 jitter=jitter,
                 retry_on_conflict=call.retry_on_conflict,
             )
-            if delay is None or not (call.idempotent or (call.creates and not is_outcome_unknown)):
+            is_repeatable = call.idempotent or (call.creates and not is_outcome_unknown)
+            # A full disk needs an operator, and the caller may be holding a lock.
+            if delay is None or not is_repeatable or error.hint == errors.FULL_DISK_HINT:
                 # Raising `error` itself would create a reference cycle with this frame, and keep the callers' data in
                 # memory.
                 raise error.detach() from error.__cause__
@@ -331,6 +333,8 @@ class ApiSession:
             can_wait = retry_after is None or retry_after <= self._policy.max_retry_after
             error_class = errors.UnavailableError if can_wait else errors.ThrottledError
             hint = "check the server's log" if status == 500 else "check the server's log and try again"
+            if errors.FULL_DISK_HINT in message:
+                message, hint = message.removesuffix(f"; {errors.FULL_DISK_HINT}"), errors.FULL_DISK_HINT
         elif status >= 400:
             error_class, hint = errors.RequestRejectedError, None
         return error_class(message, hint=hint, request_id=_get_request_id(response))

@@ -15,7 +15,8 @@ import itertools
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from pathlib import Path
+from typing import Any, Generic, Literal, TypeVar
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
@@ -24,7 +25,8 @@ from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_request_id
-from configdb_sync.errors import StateError
+from configdb_sync.basics.common.private_files import is_disk_full
+from configdb_sync.errors import StateError, is_handling_full_disk
 from configdb_sync.infrastructure.store.encryption import ColumnCipher, is_trigger_error
 from configdb_sync.infrastructure.store.engine import (
     OutageTracker,
@@ -222,6 +224,27 @@ class Database:
                 raise self.error_factory() from error.__cause__
 
         return self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
+
+    def check_health(self) -> Literal["ok", "disk-full"]:
+        """Return ``disk-full`` if the database can be read but has no space to grow (R9). No data is changed.
+
+        Raises the error from ``error_factory`` if the database is unavailable.
+        """
+
+        def lacks_space(connection: Connection) -> bool:
+            if not self.is_postgresql:
+                return is_disk_full(Path(self.url.database or "").resolve().parent)
+            # PostgreSQL does not report its free space, so make it write about 256 KiB to a temporary file.
+            connection.exec_driver_sql("SET LOCAL work_mem = '64kB'")
+            try:
+                connection.exec_driver_sql("SELECT count(*) FROM generate_series(1, 20000)")
+            except DBAPIError as error:
+                if is_connection_error(error):
+                    raise
+                return is_handling_full_disk()
+            return False
+
+        return "disk-full" if self.read(lacks_space, snapshot=True) else "ok"
 
     def _write_tracked(self, tracked_write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
         """Run a write exactly once, even if a COMMIT gets no reply. Occasionally also delete old commit tokens."""

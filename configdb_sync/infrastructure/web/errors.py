@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.redaction import describe_exception
-from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.errors import FULL_DISK_HINT, ConfigDBSyncError
 
 INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
 """The message that clients get for an unexpected exception."""
@@ -27,6 +27,13 @@ class HTTPError(ConfigDBSyncError):
 def http_error(status: int, message: str, *headers: tuple[str, str]) -> HTTPError:
     """Create an ``HTTPError``."""
     return HTTPError(message, status=status, headers=headers)
+
+
+def build_full_disk_error(cause: Exception) -> HTTPError:
+    """Return the 503 error for a request that failed on a full disk (R9). Only the log shows ``cause``."""
+    error = http_error(503, f"the server's storage is full; {FULL_DISK_HINT}", ("Retry-After", "5"))
+    error.__cause__ = cause
+    return error
 
 
 def build_method_error(method: str, allowed_methods: Iterable[str]) -> HTTPError:

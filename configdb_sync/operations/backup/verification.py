@@ -22,7 +22,7 @@ from sqlalchemy import Connection
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, combine_digests, decompress
 from configdb_sync.configdb.server import schema as configdb_schema
 from configdb_sync.configdb.server.contents import find_block_hashes, unpack_body, unpack_digests
-from configdb_sync.errors import DamagedStateError, StateError
+from configdb_sync.errors import FULL_DISK_HINT, DamagedStateError, StateError
 from configdb_sync.infrastructure.store import schema, tenant_schema
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES, TableSet, open_and_migrate
 from configdb_sync.infrastructure.store.damage import build_damage_error, detect_damage
@@ -97,7 +97,7 @@ CONFIGDB_DATABASE = DatabaseKind(
 )
 
 
-def verify_database(url: str, kind: DatabaseKind) -> None:
+def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) -> None:
     """Check a whole database for corruption, and upgrade its schema if necessary.
 
     Does nothing if the database has not been created yet. A SQLite file with damaged pages is never modified. Errors
@@ -106,6 +106,7 @@ def verify_database(url: str, kind: DatabaseKind) -> None:
     Raises:
         DamagedDatabaseError: The database is corrupt.
         EncryptionKeyError: A required encryption key is missing.
+        StateError: ``needs_space`` is true, and the database's disk is full (R9).
     """
     parsed_url = parse_database_url(url, kind.description)
     if not has_database(parsed_url, kind.description):
@@ -119,6 +120,8 @@ def verify_database(url: str, kind: DatabaseKind) -> None:
             database.write(lambda connection: connection.execute(delete_nothing))
         if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
             raise build_damage_error(parsed_url, kind.description, reason)
+        if needs_space and database.check_health() != "ok":
+            raise StateError(f"the disk of {kind.description} is full", hint=FULL_DISK_HINT)
 
 
 def _verify_pages(url: sa.URL, description: str) -> None:

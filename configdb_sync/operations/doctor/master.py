@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.private_files import is_disk_full
 from configdb_sync.basics.common.staging import list_abandoned_directories
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import CATALOG
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.errors import SettingsError, StateError
+from configdb_sync.errors import FULL_DISK_HINT, SettingsError, StateError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
 from configdb_sync.fuel.nailgun.node_list import get_skip_reason
@@ -35,6 +36,8 @@ def check_state_directory(state: StateDirectory) -> str:
             " text",
             hint="delete the directory, or repeat the interrupted backup, restore or dump, which also deletes it",
         )
+    if is_disk_full(state.path):
+        raise StateError(f"the disk of {state.path} is full", hint=FULL_DISK_HINT)
     if kept_names := [path.name for path in state.list_kept_directories()]:
         return (
             f"{state.path}; an earlier restore moved unusable databases to"
