@@ -20,8 +20,9 @@ from configdb_sync.tenants.urls import build_url
 from tests.peers import postgresql
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import create_command_line
+from tests.support.processes import build_environ
 from tests.support.service import run_configdb_server
-from tests.tenants.support import build_environ, run_tenant_service
+from tests.tenants.support import run_tenant_service
 
 pytestmark = pytest.mark.slow
 
@@ -107,9 +108,12 @@ def test_servers_report_a_full_disk_and_recover(
         url, _ = stack.enter_context(
             run_configdb_server("--auth=none", "--workers=1", environ=build_environ(state, **environ))
         )
+        configdb_url = f"{url}/environments/5/nodes/node-1/resources/astute/overrides"
+        fill(disk, 0)
+        assert requests.get(configdb_url, timeout=60).status_code == 200  # No other process has the databases open.
+        (disk / "filler").unlink()
         options = (f"--configdb={url}", "--workers=1", f"--usage-log={disk}/usage")
         tenants, _ = stack.enter_context(run_tenant_service(state, *options, **environ))
-        configdb_url = f"{url}/environments/5/nodes/node-1/resources/astute/overrides"
         tenant_url = f"{build_url(ResourcePath('admin', 5, 'astute'))}?level=nodes=1"
 
         def write_to_both() -> set[tuple[int, bool]]:

@@ -21,6 +21,8 @@ from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.engine import parse_database_url
+from configdb_sync.infrastructure.store.sqlite_files import has_database
 from configdb_sync.infrastructure.web.access import (
     Access,
     KeystoneAccess,
@@ -165,7 +167,8 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
         # SQLite needs free space to open a database that no process has open. Keep the state database open, so that
         # node names can be resolved on a full disk. Any error is reported by the requests that need the database.
         with suppress(ConfigDBSyncError):
-            open_state_database()
+            if has_database(parse_database_url(session.database_url, "the state database"), "the state database"):
+                open_state_database()
         return SessionHooks(session, application)
 
     create_policy()  # Reports an invalid policy before the fork.

@@ -35,7 +35,7 @@ def test_health_check_needs_no_token(make_server: MakeServer, monkeypatch: pytes
     assert api.post("/healthz", {}).status_code == 405
     assert api.get("/environments").status_code == 401
 
-    def fail(_: Callable[[Any], Any]) -> None:
+    def fail(_: Callable[[Any], Any], **_options: object) -> None:
         raise DatabaseOutageError("the server's database is unavailable", status=503)
 
     monkeypatch.setattr(api.application.database, "read", fail)
