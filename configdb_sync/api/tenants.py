@@ -16,6 +16,7 @@ from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError
 from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.operations.services import peers
 from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
 from configdb_sync.tenants.outbox_worker import (
     Outbox,
@@ -267,14 +268,19 @@ class Tenants:
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             tenant = require_existing_tenant(registry.find_tenant(tenant_id), tenant_id)
-        return derive_token(self._session.state.read_tenants_key(), tenant)
+        return derive_token(self._read_token_key(), tenant)
 
     def replace_token(self, tenant_id: str) -> str:
         """Generate and return a new token for a tenant. The old token stops working immediately (T16)."""
         validate_tenant_id(tenant_id)
-        key = self._session.state.read_tenants_key()
+        key = self._read_token_key()
         with self._open_registry() as registry:
             return derive_token(key, registry.replace_token(self._build_change_info(), tenant_id))
+
+    def _read_token_key(self) -> bytes:
+        key = self._session.state.read_tenants_key()
+        peers.warn_about_tenants_key(self._session.database_url, key)
+        return key
 
     def _open_registry(self) -> closing[Registry]:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))

@@ -4,22 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.admin.serve import ServiceOptions, read_public_credentials, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.status import decide_statuses
+from configdb_sync.api.wiring.embedded import EMBEDDED
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.store.engine import is_postgresql_url, with_application_name
 from configdb_sync.infrastructure.web.access import Access, OpenAccess, TokenAccess
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
 from configdb_sync.infrastructure.web.service import JsonFormatter, TextFormatter, install_formatter
+from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
@@ -73,7 +76,31 @@ def run_tenant_service(
     )
     install_formatter(formatter)
     token_path = (options.token_file or session.state.tenants_token_file) if options.auth == "token" else None
-    service.serve(_build_service(session, options), lambda urls: on_ready(urls, token_path))
+
+    def announce(urls: list[str]) -> None:
+        peers.warn_about_differences(session.database_url)
+        on_ready(urls, token_path)
+
+    config = _build_service(session, options)
+    if is_postgresql_url(config.database_url):
+        label = _describe_server(session, options).label
+        config = replace(config, database_url=with_application_name(config.database_url, label))
+    service.serve(config, announce)
+
+
+def _describe_server(session: Session, options: TenantServiceOptions) -> peers.Server:
+    uses_tenant_tokens = options.public is not None and read_public_credentials(session, vars(options)) is None
+    return peers.describe_server(
+        "tenants",
+        mask_key=session.state.read_mask_key(),
+        token=_read_admin_token(session, options) if options.auth == "token" else None,
+        tenants_key=session.state.read_tenants_key() if uses_tenant_tokens else None,
+        other_database_url=session.configdb_database_url if session.settings.configdb == EMBEDDED else None,
+    )
+
+
+def _read_admin_token(session: Session, options: TenantServiceOptions) -> str:
+    return read_token(options.token_file) if options.token_file else session.state.read_tenants_token()
 
 
 def check_tenant_service(session: Session, options: TenantServiceOptions) -> dict[str, ListenAddress]:
@@ -182,5 +209,4 @@ class _Authentication:
             return options.create_keystone_access(cloud, session, "tenants-admin", self.admin_bulkhead)
         if options.auth == "none":
             return OpenAccess(options.admin_role)
-        token = read_token(options.token_file) if options.token_file else session.state.read_tenants_token()
-        return TokenAccess(token, options.admin_role)
+        return TokenAccess(_read_admin_token(session, options), options.admin_role)

@@ -1,4 +1,4 @@
-"""Run the ``operations.doctor`` checks on each configured system, such as Nailgun (U3, U8, R8, U39, U42)."""
+"""Run the ``operations.doctor`` checks on each configured system, such as Nailgun (U3, U8, R8, R9, U39, U42)."""
 
 from __future__ import annotations
 
@@ -28,6 +28,7 @@ from configdb_sync.operations.doctor.results import HealthCheck, build_failed_ch
 from configdb_sync.operations.doctor.settings import redact_setting
 from configdb_sync.operations.doctor.structure import check_structure
 from configdb_sync.operations.findings.store import FindingStore
+from configdb_sync.operations.services import peers
 from configdb_sync.tenants.lifecycle import describe_deletion_risk
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
@@ -72,6 +73,8 @@ def run_checks(
         yield run_check("plugin", lambda: _check_plugin(session, environment_id))
     yield _check_manifests(session, environment_id)
     yield run_check("services", lambda: check_services(session, services))
+    if database_check.result == "ok":
+        yield from _check_peers(session)
     if session.settings.services.get("tenants", {}).get("public"):
         yield _check_tenant_authentication(session, services["tenants"])
     uses_bus = node is not None or role is not None or bus.is_bus_configured(session.settings)
@@ -183,6 +186,20 @@ def _check_manifests(session: Session, environment_id: int | None) -> HealthChec
         return master.check_manifests(load_reader_map(session, environment_id))
     except ConfigDBSyncError as error:
         return build_failed_check("manifests", error)
+
+
+def _check_peers(session: Session) -> Iterator[HealthCheck]:
+    """Compare the running servers that use this machine's PostgreSQL databases. Yield nothing if there are none."""
+    try:
+        servers = peers.list_servers(session.database_url) + peers.list_servers(session.configdb_database_url)
+    except ConfigDBSyncError as error:
+        yield HealthCheck("servers", "skipped", f"not checked, because {error.message}")
+        return
+    if differences := peers.describe_differences(servers):
+        yield HealthCheck("servers", "warning", "; ".join(differences), peers.DIFFERENCE_HINT)
+    elif servers:
+        names = sorted({f"{server.service} on {server.host}" for server in servers})
+        yield HealthCheck("servers", "ok", f"no conflicting keys or tokens: {', '.join(names)}")
 
 
 def _check_tenant_authentication(session: Session, definition: ServiceDefinition) -> HealthCheck:

@@ -21,7 +21,7 @@ from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.engine import parse_database_url
+from configdb_sync.infrastructure.store.engine import is_postgresql_url, parse_database_url, with_application_name
 from configdb_sync.infrastructure.store.sqlite_files import has_database
 from configdb_sync.infrastructure.web.access import (
     Access,
@@ -33,6 +33,7 @@ from configdb_sync.infrastructure.web.access import (
 )
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
 from configdb_sync.infrastructure.web.service import TransportOptions
+from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.gauges import render_gauges
 
 _MIN_TOKEN_LENGTH = 16
@@ -125,7 +126,12 @@ def run_configdb_server(
     None unless token authentication is used. Raises ``SettingsError`` or ``StateError`` if the server cannot start.
     """
     token_path = (options.token_file or session.state.token_file) if options.auth == "token" else None
-    app.serve(_build_server_settings(session, options), lambda url: on_ready(url, token_path))
+
+    def announce(url: str) -> None:
+        peers.warn_about_differences(session.configdb_database_url)
+        on_ready(url, token_path)
+
+    app.serve(_build_server_settings(session, options, is_serving=True), announce)
 
 
 def check_configdb_server(session: Session, options: Mapping[str, Any]) -> dict[str, ListenAddress]:
@@ -139,11 +145,23 @@ def check_configdb_server(session: Session, options: Mapping[str, Any]) -> dict[
     return {"listen": settings.listen}
 
 
-def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> app.ServerSettings:
+def _build_server_settings(
+    session: Session, options: ConfigDBServerOptions, *, is_serving: bool = False
+) -> app.ServerSettings:
     cloud = clouds.read(session.environ) if options.auth == "keystone" else None
     token = ""
     if options.auth == "token":
         token = session.state.read_token() if options.token_file is None else read_token(options.token_file)
+    database_url = session.configdb_database_url
+    if is_serving and is_postgresql_url(database_url):
+        server = peers.describe_server(
+            "configdb",
+            mask_key=session.state.read_mask_key(),
+            token=token or None,
+            tenants_key=None,
+            other_database_url=session.database_url,
+        )
+        database_url = with_application_name(database_url, server.label)
 
     # Each worker calls the next four functions after the fork.
     def create_access() -> Access:
@@ -176,8 +194,8 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
         listen=parse_listen_address(options.listen),
         transport=options.transport,
         access=create_access,
-        database_url=session.configdb_database_url,
         create_hooks=create_hooks,
+        database_url=database_url,
         policy=create_policy,
         unauthenticated=options.auth == "none",
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),

@@ -98,6 +98,17 @@ def with_key_file(url_text: str, path: Path | None) -> str:
     return f"{url_text}{'&' if '?' in url_text else '?'}{_KEY_FILE_PARAMETER}={quote(str(path.absolute()), safe='/')}"
 
 
+def with_application_name(url_text: str, name: str) -> str:
+    """Set the name under which PostgreSQL lists a URL's connections. Raises ``StateError`` for an invalid URL."""
+    url = parse_database_url(url_text, "the database")
+    return url.update_query_dict({"application_name": name}).render_as_string(hide_password=False)
+
+
+def is_postgresql_url(url_text: str) -> bool:
+    """Return whether a database URL refers to PostgreSQL."""
+    return url_text.startswith("postgresql")
+
+
 def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
     """Remove the ``key_file`` parameter from a database URL, and return a (URL, key file path) pair."""
     value = url.query.get(_KEY_FILE_PARAMETER)
@@ -110,7 +121,7 @@ def redact_database_url(url: sqlalchemy.URL) -> str:
     """Return a database URL for use in messages, with the password masked and secret query parameters removed."""
     secret_names = [name for name in url.query if is_secret_name(name)]
     return (
-        url.difference_update_query(secret_names)
+        url.difference_update_query([*secret_names, "application_name"])
         .set(drivername=url.get_backend_name())
         .render_as_string(hide_password=True)
     )
