@@ -9,7 +9,7 @@ import socket
 import ssl
 import subprocess
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -66,12 +66,23 @@ def run_proxy(
     for old, path in (("/etc/ssl/tenants.key", key), ("/etc/ssl/tenants.pem", bundle)):
         config_text = config_text.replace(old, str(path))
     command = configure_nginx(directory, config_text) if kind == "nginx" else _configure_haproxy(directory, config_text)
+    with _run_process(command, directory, (ports["9443"], ports["9444"])):
+        yield Proxy(ports["9443"], ports["9444"])
+
+
+def run_haproxy(directory: Path, config_text: str, ports: Iterable[int]) -> contextlib.AbstractContextManager[None]:
+    """Run HAProxy with a complete configuration, and wait until ``/healthz`` passes on each TLS port."""
+    return _run_process(_configure_haproxy(directory, config_text), directory, ports)
+
+
+@contextlib.contextmanager
+def _run_process(command: list[str], directory: Path, ports: Iterable[int]) -> Iterator[None]:
     log_path = directory / "log"
     with log_path.open("wb") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, cwd=directory)
     try:
-        _wait_until_ready(process, (ports["9443"], ports["9444"]), log_path)
-        yield Proxy(ports["9443"], ports["9444"])
+        _wait_until_ready(process, ports, log_path)
+        yield
     finally:
         process.terminate()
         process.wait(timeout=START_TIMEOUT_SECONDS)
@@ -99,7 +110,7 @@ def _configure_haproxy(directory: Path, config_text: str) -> list[str]:
     return ["haproxy", "-db", "-f", str(config_path)]
 
 
-def _wait_until_ready(process: subprocess.Popen[bytes], ports: tuple[int, int], log_path: Path) -> None:
+def _wait_until_ready(process: subprocess.Popen[bytes], ports: Iterable[int], log_path: Path) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     deadline = time.monotonic() + START_TIMEOUT_SECONDS
