@@ -179,7 +179,7 @@ def test_override_counts_as_written_only_once_it_is_in_the_file(master: Master) 
     master.sync_with("before-write", lambda: master.edit("globals", "- 2", "- 3"))
     assert tracker.digests == {"1": {("use_syslog",): NOT_WRITTEN}}
     assert (tracker.checks, tracker.is_complete) == (
-        {"1": KeyCheck(frozenset({("use_syslog",)}), pending_sources=frozenset({(("use_syslog",), "astute")}))},
+        {"1": KeyCheck(frozenset({("use_syslog",)}), pending_sources=frozenset({(("use_syslog",), "globals")}))},
         False,
     )
     master.sync()
