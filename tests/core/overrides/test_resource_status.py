@@ -60,13 +60,18 @@ def test_broken_file_is_an_error_until_it_is_seen_repaired(cloud: Cloud, finder:
     assert read_statuses(cloud) == IN_SYNC
 
 
+def write_as_another_tool(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"workers": 4})
+    cloud.cli("status")
+
+
 CHANGES: dict[str, Callable[[Cloud], object]] = {
     "rule": lambda cloud: cloud.env.overrides.set("workers", 4, node=2),
     "raw override": lambda cloud: cloud.cli("config", "override", "-r", "astute", "--node", 2, "--set", "workers=4"),
     "values": lambda cloud: cloud.cli(
         "config", "set", "-r", "astute", "--level", "nodes=2", "--key", "role", "--type", "str", "-v", "x"
     ),
-    "write by another tool": lambda cloud: (cloud.put_overrides(2, "astute", {"workers": 4}), cloud.cli("status")),
+    "write by another tool": write_as_another_tool,
 }
 
 
