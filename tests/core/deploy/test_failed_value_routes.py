@@ -168,7 +168,7 @@ def test_failed_removal_is_blocked_and_shown(fuel: FuelCloud, duration: str | No
     assert list_values_after_scale_out(fuel) == [600] * 3
     fuel.cloud.cli("watch")
     status = fuel.cloud.cli("status", "--exit-code")
-    assert (status.code, f"the removal of {KEY} failed" in " ".join(status.err.split())) == (ExitCode.DRIFT, True)
+    assert (status.code, f"the removal of {KEY} failed" in " ".join(status.err.split())) == (ExitCode.PARTIAL, True)
     assert f"The removal of {KEY} is blocked" in " ".join(fuel.cloud.cli("override", "list").err.split())
 
 
