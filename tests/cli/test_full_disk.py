@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -46,8 +46,12 @@ def disk() -> Iterator[Path]:
 
 
 def fill(disk: Path, free_kilobytes: int) -> None:
-    usage = os.statvfs(disk)
-    (disk / "filler").write_bytes(bytes(usage.f_bavail * usage.f_frsize - free_kilobytes * 1024))
+    # A running server may use or release space at any time, so the free space cannot be measured in advance.
+    with (disk / "filler").open("wb", buffering=0) as filler:
+        with suppress(OSError):
+            while True:
+                filler.write(bytes(65536))
+        filler.truncate(filler.tell() - free_kilobytes * 1024)
 
 
 @pytest.mark.parametrize(
