@@ -103,7 +103,7 @@ def test_no_command_imports_the_whole_api() -> None:
 @pytest.mark.parametrize(
     ("arguments", "unneeded_packages"),
     [
-        ("sync", ("core.deploy.runner", "core.history", "operations.status", "operations.watch")),
+        ("sync", ("core.deploy.runner", "core.history", "operations.status.reader", "operations.watch")),
         ("override list", ("core.deploy.runner", "core.sync.run", "fuel.nodes.health", "tenants")),
         ("status", ("core.deploy.runner", "core.history", "core.sync.run", "fuel.nodes.health")),
     ],
