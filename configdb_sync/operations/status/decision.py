@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -85,6 +85,7 @@ class Evidence:
         unchecked_ids: The nodes that their last sync or check skipped, for example because they were offline.
         checked_at: The time when the watcher last finished comparing the nodes with ConfigDB.
         has_failed_nodes: Whether any node failed in the latest run.
+        now: The time that decides which rules have expired.
     """
 
     matrix: SyncMatrix
@@ -94,6 +95,7 @@ class Evidence:
     unchecked_ids: Collection[str] = ()
     checked_at: datetime | None = None
     has_failed_nodes: bool = False
+    now: datetime = datetime.min.replace(tzinfo=UTC)
 
 
 class Reason(NamedTuple):
@@ -116,11 +118,13 @@ class Decision:
         sources: The result for each owned data source, by name. The status is None if the data source is unused.
         run_id: The ID of the sync that is running, if any.
         reasons: The reasons by node ID (None for all nodes) and data source.
+        valid_until: The time when the next rule expires, if any.
     """
 
     sources: Mapping[str, StatusUpdate]
     run_id: str | None = None
     reasons: Mapping[tuple[str | None, str], Sequence[Reason]] = field(default_factory=dict, repr=False)
+    valid_until: datetime | None = None
 
     def get_file_status(self, node_id: str, source: str, state: SyncState | None) -> StatusUpdate:
         """Return the status and details of one node's file. ``state`` is the file's entry in the sync matrix."""
@@ -154,7 +158,9 @@ def decide_status(evidence: Evidence) -> Decision:
     updates = {
         name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in evidence.owned_sources
     }
-    return Decision(updates, None, reasons_by_file)
+    expiry_times = (entry.time for node in evidence.tracked_nodes.values() for entry in node.expiries)
+    next_expiry = min((time for time in expiry_times if time > evidence.now), default=None)
+    return Decision(updates, None, reasons_by_file, next_expiry)
 
 
 def _select_sources(
@@ -199,7 +205,7 @@ def _iter_reasons(evidence: Evidence, sources_by_node: Mapping[str | None, set[s
         if row.node in evidence.unchecked_ids:
             yield Reason(Status.ACTIVE, "could not be checked", row.node)
     for node_id in sorted(evidence.tracked_nodes, key=natural_sort_key):
-        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id])
+        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id], evidence.now)
     yield from _explain_findings(evidence.findings, evidence.tracked_nodes.values(), sources_by_node[None])
 
 
@@ -233,12 +239,15 @@ def _explain_problem(
         yield Reason(Status.ERROR, "cannot be synced", node_id, node_sources - quoted_sources)
 
 
-def _explain_keys(node_id: str, node: TrackedNode) -> Iterator[Reason]:
+def _explain_keys(node_id: str, node: TrackedNode, now: datetime) -> Iterator[Reason]:
     """Yield the reasons for a node's overridden keys that wait for a sync or a deployment."""
-    if node.check.pending:
-        sources = {source for _, source in node.check.pending_sources}
+    expired = {(entry.key, entry.data_source) for entry in node.expiries if entry.time <= now}
+    if node.check.pending or (expired and not node.check.is_missing):
+        sources = {source for _, source in node.check.pending_sources | expired}
         yield Reason(Status.BUILD, _PHRASES[FindingKind.PENDING], node_id, sources)
-    undeployed = ((entry.state, entry.data_sources) for entry in node.synced_keys if entry.state.is_outstanding)
+    expired_keys = {key for key, _ in expired}
+    synced_keys = (entry for entry in node.synced_keys if entry.key not in expired_keys)
+    undeployed = ((entry.state, entry.data_sources) for entry in synced_keys if entry.state.is_outstanding)
     for state, data_sources in dict.fromkeys(undeployed):
         is_certain = state is DeploymentState.WAITING
         text = _PHRASES[FindingKind.NOT_DEPLOYED] if is_certain else "changes are synced but may not be deployed"

@@ -36,17 +36,23 @@ def read_decision(history: StatusHistory, environment_id: int) -> Decision:
     tracker = DeploymentTracker(database, environment_id)
     unchecked_ids = read_unchecked_ids(database, environment_id)
     checked_at = None if watch_round is None else watch_round.last_completed
+    now = history.clock.now()
 
     def decide() -> Decision:
         removed_ids = RemovedNodeStore(database, environment_id).load()
         nodes = {node_id: node for node_id, node in tracker.load().items() if node_id not in removed_ids}
         has_failed_nodes = bool(matrix.latest_run and history.runs.count_failed_nodes([matrix.latest_run.id]))
         return decide_status(
-            Evidence(matrix, owned_sources, findings, nodes, unchecked_ids, checked_at, has_failed_nodes)
+            Evidence(matrix, owned_sources, findings, nodes, unchecked_ids, checked_at, has_failed_nodes, now)
         )
 
     version = (matrix_version, owned_sources, findings, tracker.store.read_stamp(), unchecked_ids, checked_at)
-    return history.cache.get_or_compute(("decision", environment_id), version, decide)
+    cache_key = ("decision", environment_id)
+    decision = history.cache.get_or_compute(cache_key, version, decide)
+    if decision.valid_until is None or now < decision.valid_until:
+        return decision
+    history.cache.discard(cache_key)
+    return history.cache.get_or_compute(cache_key, version, decide)
 
 
 def publish_status(history: StatusHistory, environment_id: int) -> None:

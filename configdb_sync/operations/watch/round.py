@@ -237,7 +237,7 @@ class Watch:
             # Skip the nodes that were read but have no digests in the plan. They either have no overrides, or are
             # unchanged since their last complete sync.
             key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
-            tracker.record_states(key_states, view.inventory.missing_ids)
+            tracker.record_states(key_states, view.inventory.missing_ids, view.now)
             if tracker.store.read_stamp() != tracker_stamp:
                 # The watcher does not lock the environment, so it may have overwritten the key counts from a concurrent
                 # override change. Mark the counts as invalid.

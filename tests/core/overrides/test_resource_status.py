@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import closing
+from functools import partial
+from typing import Any
 
 import pytest
 
+from configdb_sync.api.status import decide_statuses
 from configdb_sync.api.wiring.failed_starts import record_failed_start
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.errors import BusError
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenants.status import Status
 from tests.support.cloud import Cloud
 from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed
@@ -105,6 +109,36 @@ def test_edited_and_expired_overrides_are_build(cloud: Cloud) -> None:
     cloud.clock.sleep(7200)
     cloud.cli("watch")
     assert read_statuses(cloud)["astute"] == WAITING
+
+
+@pytest.mark.parametrize(
+    ("later_rule", "status"),
+    [
+        pytest.param(None, Status.BUILD, id="expired"),
+        pytest.param({"all_nodes": True, "duration": "3h"}, Status.ACTIVE, id="extended"),
+        pytest.param({"all_nodes": True}, Status.ACTIVE, id="made permanent"),
+        pytest.param({"node": [1, 2]}, Status.ACTIVE, id="hidden"),
+    ],
+)
+def test_expiry_changes_the_status_without_a_command(
+    cloud: Cloud, later_rule: dict[str, Any] | None, status: Status
+) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True, duration="1h")
+    cloud.sync()
+    cloud.sync()  # This sync skips the unchanged nodes.
+    if later_rule:
+        cloud.env.overrides.set("workers", 4, **later_rule)
+    with closing(cloud.env.session.open_database()) as database:
+        history = StatusHistory(database, cloud.clock)
+        poll = partial(decide_statuses, cloud.env.session, history, cloud.environment_id)
+        assert poll()["astute"][0] is Status.ACTIVE
+        cloud.clock.sleep(7200)
+        predicted = poll()
+        assert (predicted["astute"][0], predicted["globals"][0]) == (status, Status.ACTIVE)
+        cloud.cli("watch")
+        assert poll() == predicted
+        cloud.sync()
+        assert poll()["astute"][0] is Status.ACTIVE
 
 
 def test_waiting_change_can_be_moved_and_takes_its_details_along(cloud: Cloud) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_prefix
@@ -21,6 +22,7 @@ from configdb_sync.core.overrides.tracking.states import (
     NOT_WRITTEN,
     DeploymentState,
     KeyDeployment,
+    KeyExpiry,
     KeySources,
     KeyState,
     NodeState,
@@ -66,6 +68,21 @@ def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
 def locate_pending_keys(rendering: Rendering, keys: Iterable[KeyPath]) -> KeySources:
     """Pair each of the pending ``keys`` with the data sources whose files need a sync."""
     return frozenset((key, source) for key in keys for source in find_pending_sources(rendering, key))
+
+
+def list_expiries(rendering: Rendering) -> frozenset[KeyExpiry]:
+    """Return when a node's temporary rules expire. A rule that a longer-lasting rule hides is omitted."""
+    expiries = set()
+    for rules in rendering.applied.values():
+        for index, rule in enumerate(rules):
+            if rule.expires_at is None:
+                continue
+            sources = set(find_target_sources(rendering.data, rule))
+            for winner in rules[index + 1 :]:
+                if is_prefix(winner.key, rule.key) and not winner.is_expired(rule.expires_at):
+                    sources.difference_update(find_target_sources(rendering.data, winner))
+            expiries |= {KeyExpiry(rule.key, source, rule.expires_at) for source in sources}
+    return intern_value(frozenset(expiries))
 
 
 def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:

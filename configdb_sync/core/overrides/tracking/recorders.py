@@ -21,8 +21,15 @@ from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
-from configdb_sync.core.overrides.tracking.pending import list_pending_keys, locate_pending_keys
-from configdb_sync.core.overrides.tracking.states import InputDigest, KeyCheck, KeySources, NodeKeys, TrackedNode
+from configdb_sync.core.overrides.tracking.pending import list_expiries, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.states import (
+    InputDigest,
+    KeyCheck,
+    KeyExpiry,
+    KeySources,
+    NodeKeys,
+    TrackedNode,
+)
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError
@@ -46,11 +53,13 @@ class ChangedNode(NamedTuple):
         inputs: The digests that are used to find equivalent nodes.
         is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
             If it has not, the stored key states must be recomputed.
+        expiries: The times when the node's temporary rules expire.
     """
 
     pending: KeySources
     inputs: frozenset[InputDigest]
     is_tracked: bool
+    expiries: frozenset[KeyExpiry]
 
     @classmethod
     def build(cls, rendering: Rendering, tracked: NodeKeys) -> ChangedNode:
@@ -63,7 +72,7 @@ class ChangedNode(NamedTuple):
         }
         is_tracked = all(key in pending for key, _ in synced ^ rendering.digests.items())
         inputs = digest_inputs(rendering, (entry.key for entry in tracked))
-        return cls(locate_pending_keys(rendering, pending), inputs, is_tracked)
+        return cls(locate_pending_keys(rendering, pending), inputs, is_tracked, list_expiries(rendering))
 
 
 @dataclass
@@ -86,6 +95,7 @@ class ChangeTracker:
         with log_tracking_errors():
             self.tracker.record_pending({node_id: node.pending for node_id, node in nodes.items()}, keys)
             self.tracker.record_inputs({node_id: node.inputs for node_id, node in nodes.items()}, keys)
+            self.tracker.record_expiries({node_id: node.expiries for node_id, node in nodes.items()}, keys)
             self.is_complete = was_complete and is_complete and all(node.is_tracked for node in nodes.values())
 
     @contextmanager
@@ -133,6 +143,7 @@ class SyncTracker:
         self.tracker.record_checks(checks)
         self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
         self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
+        self.tracker.record_expiries({entry.node_id: entry.expiries for entry in observations})
         if is_complete:
             CountValidity(self.tracker.store, self.client).advance(self.run_id)
         else:

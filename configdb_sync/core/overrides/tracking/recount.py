@@ -60,7 +60,7 @@ def count_keys(
     # No lock is held, so a sync may have stored newer states meanwhile.
     if tracker.store.read_stamp() == tracker_version:
         with log_tracking_errors():
-            tracker.record_states(states, reader.inventory.missing_ids)
+            tracker.record_states(states, reader.inventory.missing_ids, reader.now)
             tracker.record_inputs(inputs)
             if revision is not None and tracker.summarize(summary.unknown_reason).progress == progress:
                 CountValidity(tracker.store, client).save(revision, reader.now)

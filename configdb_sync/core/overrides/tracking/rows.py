@@ -59,7 +59,8 @@ def decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
         if node := decode_node(bodies, node_id):
             # Intern individual entries rather than whole sets, because one node-specific value makes every set unique.
             keys, inputs = tuple(map(intern_value, node.keys)), frozenset(map(intern_value, node.inputs))
-            nodes[node_id] = replace(node, keys=keys, check=intern_value(node.check), inputs=inputs)
+            check, expiries = intern_value(node.check), intern_value(node.expiries)
+            nodes[node_id] = replace(node, keys=keys, check=check, inputs=inputs, expiries=expiries)
     return nodes
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from enum import StrEnum
 from typing import NamedTuple, Protocol, TypeAlias
 
@@ -299,6 +300,14 @@ class InputDigest(NamedTuple):
     may_equal_fuel: bool = False
 
 
+class KeyExpiry(NamedTuple):
+    """The time when a key in one of a node's files becomes pending, because its rule expires (S8)."""
+
+    key: KeyPath
+    data_source: str
+    time: datetime
+
+
 class UnverifiedKey(msgspec.Struct, frozen=True):
     """A changed key that reached an existing node during a Fuel deployment, without a rollout's checks (U42).
 
@@ -339,6 +348,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
             or someone else writes to ConfigDB (see ``count_validity``).
         is_new: Fuel's latest deployment is the node's first deployment.
         unverified: The unverified changes that Fuel has deployed to the node since its last ``deploy`` batch, if any.
+        expiries: The expiry times that ``check`` does not reflect yet.
     """
 
     keys: NodeKeys = ()
@@ -348,6 +358,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
     inputs: frozenset[InputDigest] = frozenset()
     is_new: bool = False
     unverified: UnverifiedChange | None = None
+    expiries: frozenset[KeyExpiry] = frozenset()
 
     @property
     def first_unwatched_id(self) -> int | None:

@@ -27,6 +27,7 @@ from configdb_sync.core.overrides.tracking.states import (
     InputDigest,
     KeyChange,
     KeyCheck,
+    KeyExpiry,
     KeySources,
     KeyState,
     NodeKeys,
@@ -128,17 +129,30 @@ class DeploymentTracker:
 
         self._update_if_changed(inputs, update)
 
-    def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
+    def record_expiries(
+        self, expiries: Mapping[str, frozenset[KeyExpiry]], top_level_keys: Collection[str] | None = None
+    ) -> None:
+        """Store when the rules expire, by node ID. If ``top_level_keys`` is given, other keys are unchanged (S8)."""
+
+        def update(node_id: str, node: TrackedNode) -> TrackedNode:
+            kept = (
+                entry for entry in node.expiries if top_level_keys is not None and entry.key[0] not in top_level_keys
+            )
+            return replace(node, expiries=expiries[node_id].union(kept))
+
+        self._update_if_changed(expiries, update)
+
+    def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str], now: datetime) -> None:
         """Store which keys are pending, and which keys are in the nodes' files although this master recorded no sync.
 
         ``states`` must cover the whole environment, because both lists are replaced for every node. ``missing_ids``
-        lists the nodes that the last full sync did not find.
+        lists the nodes that the last full sync did not find. ``now`` is the time that the states were computed for.
         """
         states_by_node = defaultdict(list)
         for entry in states:
             states_by_node[entry.node].append(entry)
 
-        def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
+        def update(node_id: str, node: TrackedNode) -> TrackedNode:
             entries = states_by_node[node_id]
             pending = frozenset(entry.key for entry in entries if entry.state is State.PENDING)
             unknown = frozenset(entry.key for entry in entries if entry.deployment is DeploymentState.UNKNOWN)
@@ -147,9 +161,10 @@ class DeploymentTracker:
             sources = frozenset(
                 (entry.key, name) for entry in entries if entry.key in pending for name in entry.data_sources
             )
-            return KeyCheck(pending, unknown - counted, node.check.seen, node_id in missing_ids, sources)
+            check = KeyCheck(pending, unknown - counted, node.check.seen, node_id in missing_ids, sources)
+            return replace(node, check=check, expiries=frozenset(entry for entry in node.expiries if entry.time > now))
 
-        self._update_checks({*states_by_node, *self.store.load()}, build_check)
+        self._update_if_changed({*states_by_node, *self.store.load()}, update)
 
     def record_sync(
         self,

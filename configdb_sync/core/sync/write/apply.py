@@ -32,7 +32,12 @@ from configdb_sync.core.overrides.tracking.observations import (
     observe_keys,
     select_restored_keys,
 )
-from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.pending import (
+    digest_files,
+    list_expiries,
+    list_pending_keys,
+    locate_pending_keys,
+)
 from configdb_sync.core.overrides.tracking.states import KeySources
 from configdb_sync.core.sync.attribute.base_values import SourceDocument
 from configdb_sync.core.sync.decide.changes import predict_overrides
@@ -205,7 +210,8 @@ class _NodeApplier:
         )
         # Before its first deployment, a node has no globals.yaml.
         is_new = self.node.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
-        return NodeObservation(self.node.id, keys, is_new, restored_keys=select_restored_keys(keys, tracked_digests))
+        restored_keys, expiries = select_restored_keys(keys, tracked_digests), list_expiries(rendering)
+        return NodeObservation(self.node.id, keys, is_new, restored_keys=restored_keys, expiries=expiries)
 
     def _list_edited_keys(self) -> list[KeyPath]:
         return [key for decision in self.work.decisions.values() for key in decision.node_values.values_before_edits]
