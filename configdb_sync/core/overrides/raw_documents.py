@@ -29,11 +29,13 @@ from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.core.overrides.rules import BlockChange, Rule
+from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
 _LOG = logging.getLogger(__name__)
+_DocumentsByAddress = Mapping[DocumentAddress, dict[str, Json]]
 
 
 @dataclass(frozen=True)
@@ -195,20 +197,30 @@ class RawEditor(RawDocuments):
         """
         result = self._change_rules_and_log_edits(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in written_edits)
-        self._record_edited_values(written_edits, {node.levels: node.id for node in nodes})
+        with log_tracking_errors():
+            files = [file for edit in written_edits for file in self._find_outdated_files(edit)]
+            if files and self.editor.access is not None:
+                self.editor.access.record_values(files)
         errors = self.editor.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
         return replace(result, errors=(*result.errors, *errors))
 
-    def _record_edited_values(self, edits: Sequence[DocumentEdit], ids_by_levels: Mapping[LevelPath, str]) -> None:
-        """Report the nodes whose files differ from their edited values, until a sync uploads the files again (S8)."""
-        addresses = (edit.address for edit in edits if edit.kind != OVERRIDES and edit.before != edit.after)
-        files = [
-            (ids_by_levels[address.levels], address.data_source)
-            for address in addresses
-            if address.levels in ids_by_levels
+    def _find_outdated_files(self, edit: DocumentEdit) -> list[tuple[str, str]]:
+        """Return the ``(node ID, data source)`` of the files whose values a stored edit has changed (S8)."""
+        address, source = edit.address, edit.address.data_source
+        if edit.kind == OVERRIDES or not edit.changed_keys:
+            return []
+        nodes = self.find_nodes([address.levels])
+        if all(node.levels == address.levels for node in nodes):
+            return [(node.id, source) for node in nodes]
+        # A node inherits a value from a higher level only if it has no value of its own.
+        keys = {key[0] for key in edit.changed_keys}
+        old_view = self._build_preview({}, {address: edit.before})
+        old_and_new_data = zip(old_view.read_nodes(nodes, keys), self.view.read_nodes(nodes, keys), strict=True)
+        return [
+            (new.node.id, source)
+            for old, new in old_and_new_data
+            if not is_json_equal(old.values.get(source), new.values.get(source))
         ]
-        if files and self.editor.access is not None:
-            self.editor.access.record_values(files)
 
     def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
         """Store one edit, and remove the written blocks from the node's ledger of rendered blocks."""
@@ -266,8 +278,12 @@ class RawEditor(RawDocuments):
         new_documents[OVERRIDES] |= {
             self.locate(levels, BOOKKEEPING_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
         }
-        client = PreviewClient(self.editor.storage.client, new_documents[OVERRIDES], new_documents[VALUES])
-        return document_edits, replace(self.view, storage=replace(self.view.storage, client=client))
+        return document_edits, self._build_preview(new_documents[OVERRIDES], new_documents[VALUES])
+
+    def _build_preview(self, overrides: _DocumentsByAddress, values: _DocumentsByAddress) -> OverrideView:
+        """Return a view that sees the given documents instead of the stored ones."""
+        client = PreviewClient(self.editor.storage.client, overrides, values)
+        return replace(self.view, storage=replace(self.view.storage, client=client))
 
     def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
         """Return the result that ``write`` would have, without storing anything."""

@@ -88,6 +88,20 @@ def test_change_in_configdb_is_build_until_the_sync(cloud: Cloud, change: str) -
     assert read_statuses(cloud)["astute"][0] == "ACTIVE"
 
 
+@pytest.mark.parametrize(
+    ("source", "key"), [("astute", "new"), ("astute", "workers"), ("plugins/extra", "new"), ("override/common", "new")]
+)
+def test_inherited_value_gives_the_status_that_the_watcher_would_find(cloud: Cloud, source: str, key: str) -> None:
+    cloud.write(2, "plugins/extra", {"answer": 42})
+    cloud.sync()
+    assert cloud.cli("config", "set", "-r", source, "--key", key, "--new-key", "--type", "int", "-v", 9).code == 0
+    predicted = read_statuses(cloud)
+    cloud.cli("watch")
+    assert read_statuses(cloud) == predicted
+    cloud.sync()
+    assert {status for status, _ in read_statuses(cloud).values()} == {"ACTIVE"}
+
+
 def test_withdrawn_override_ends_build_although_the_watcher_has_seen_it(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
     cloud.cli("watch")
