@@ -185,7 +185,10 @@ class Run(RunInputs):
         progress.add_node(node_id, report)
         if not report.plan.is_skipped and self.journal is not None:
             with self.optional_steps.guard(Step.HISTORY):
-                problems = [Problem.from_error(error, self.options.environment) for error in report.failures]
+                problems = [
+                    Problem.from_error(error, self.options.environment, is_from_plan=error in report.plan.problems)
+                    for error in report.failures
+                ]
                 self.journal.record_node(report.journal_entry, problems)
 
     def _store_results(self, context: RunContext, progress: RunProgress, node_ids: list[str]) -> None:

@@ -77,17 +77,25 @@ class RunInfo:
 class Problem:
     """An error that occurred when a node was last synced or checked by the watcher.
 
-    ``data_source`` is None if the error affects the whole node.
+    ``data_source`` is None if the error affects the whole node. ``is_from_plan`` is true if a sync met the error before
+    it changed anything, so that another plan can show whether the error persists.
     """
 
     data_source: str | None
     message: str
+    is_from_plan: bool = False
 
     @classmethod
-    def from_error(cls, error: ConfigDBSyncError, environment_id: int) -> Self:
+    def from_error(cls, error: ConfigDBSyncError, environment_id: int, *, is_from_plan: bool = False) -> Self:
         """Create a ``Problem`` from a node's error. The message includes the error's file path and hint."""
         text = add_environment(str(replace(error, node=None)), environment_id)
-        return cls(error.data_source, shorten_message(text))
+        return cls(error.data_source, shorten_message(text), is_from_plan)
+
+    @property
+    def concerns_file(self) -> bool:
+        """Whether the error is in one of the node's files, rather than in reaching the node."""
+        # An error in a base file affects the whole node. Every release has stored that file only in the message.
+        return self.data_source is not None or self.message.startswith("file ")
 
 
 @dataclass(frozen=True)
@@ -268,6 +276,7 @@ class RunJournal:
                 "number": number,
                 "data_source": problem.data_source,
                 "message": problem.message,
+                "from_plan": problem.is_from_plan,
                 "run": run_info.id,
             }
             for run_node, problems in results

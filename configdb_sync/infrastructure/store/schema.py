@@ -80,6 +80,7 @@ OPEN_PROBLEMS = sa.Table(
     sa.Column("data_source", sa.Text),
     sa.Column("message", EncryptedText, nullable=False),
     sa.Column("run", sa.Text, nullable=False),
+    sa.Column("from_plan", sa.Boolean, nullable=False, server_default=sa.false()),
 )
 
 LEASES = sa.Table(

@@ -49,11 +49,18 @@ def save_unchecked_ids(database: Database, environment_id: int, skipped_ids: set
         database.write(lambda connection: connection.execute(statement))
 
 
-def clear_failures(database: Database, last_run: StoredRun, node_ids: Collection[str]) -> None:
-    """Forget that ``last_run`` or an earlier sync failed or died on these nodes. The run history is kept."""
+def clear_failures(
+    database: Database, last_run: StoredRun, node_ids: Collection[str], is_fixed: Callable[[str, Problem], bool]
+) -> None:
+    """Forget failures of ``last_run`` and earlier syncs. The run history is kept.
+
+    Args:
+        node_ids: The nodes that have been examined since, and so no longer wait for a sync that died.
+        is_fixed: Receives the ID of such a node and one of its problems, and returns whether to delete the problem.
+    """
     run_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == last_run.environment)
     is_later = RUNS.c.number > last_run.number
-    problems = sa.delete(OPEN_PROBLEMS).where(
+    problems = sa.select(OPEN_PROBLEMS).where(
         OPEN_PROBLEMS.c.environment == last_run.environment,
         OPEN_PROBLEMS.c.node.in_(node_ids),
         OPEN_PROBLEMS.c.run.not_in(run_ids.where(is_later)),
@@ -61,7 +68,15 @@ def clear_failures(database: Database, last_run: StoredRun, node_ids: Collection
     waits = sa.delete(RUN_NODES).where(
         IS_WAITING, RUN_NODES.c.node.in_(node_ids), RUN_NODES.c.run.in_(run_ids.where(~is_later))
     )
-    database.write(lambda connection: (connection.execute(problems), connection.execute(waits)))
+
+    def delete_rows(connection: Connection) -> None:
+        connection.execute(waits)
+        for row in connection.execute(problems).all():
+            if is_fixed(row.node, Problem(row.data_source, row.message, row.from_plan)):
+                problem_key = {name: getattr(row, name) for name in ("environment", "source", "node", "number", "run")}
+                connection.execute(sa.delete(OPEN_PROBLEMS).filter_by(**problem_key))
+
+    database.write(delete_rows)
 
 
 class NodeRow(NamedTuple):
@@ -238,7 +253,7 @@ def _read_fqdns_sources_and_problems(
         sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment_id).order_by(OPEN_PROBLEMS.c.number)
     )
     for row in connection.execute(problems_query).all():
-        problems[row.node].append(Problem(row.data_source, row.message))
+        problems[row.node].append(Problem(row.data_source, row.message, row.from_plan))
     for node_id in (*data_sources_by_node, *problems):
         fqdns.setdefault(node_id, None)
     return fqdns, {node_id: tuple(data_sources) for node_id, data_sources in data_sources_by_node.items()}, problems

@@ -24,7 +24,7 @@ from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import DecisionRequiredError
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
-from configdb_sync.infrastructure.store.runs import RunStore, StoredRun
+from configdb_sync.infrastructure.store.runs import Problem, RunStore, StoredRun
 from configdb_sync.infrastructure.store.sync_states import clear_failures, save_unchecked_ids
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.detection import (
@@ -141,14 +141,19 @@ def record_check(
 
 
 def record_checked_nodes(store: FindingStore, plan: Plan, last_run: StoredRun | None) -> None:
-    """Record the nodes that a watch cycle skipped, and clear the sync failures of those that match ConfigDB (S8).
-
-    A node that still needs a change keeps its failure, because a plan cannot show that a write would succeed.
-    """
+    """Record the nodes that a watch cycle skipped, and clear the sync failures that its plan shows to be over (S8)."""
     _record_skipped_nodes(store, plan.environment, plan.nodes, plan.missing_ids)
+    nodes = {node.node: node for node in plan.nodes if not node.is_skipped and not is_unreadable(node)}
     if last_run is not None:
-        matching_ids = [node.node for node in plan.nodes if not (node.is_skipped or node.problems or node.has_changes)]
-        clear_failures(store.database, last_run, matching_ids)
+        clear_failures(store.database, last_run, nodes, lambda node_id, problem: _is_over(problem, nodes[node_id]))
+
+
+def _is_over(problem: Problem, node: NodePlan) -> bool:
+    """Return whether a new plan for a readable node shows that a sync's problem no longer exists."""
+    if any(error.data_source == problem.data_source for error in node.problems):
+        return False
+    # A plan cannot show that a write would succeed, only that it is no longer needed.
+    return problem.is_from_plan or not any(problem.data_source in {None, change.data_source} for change in node.changes)
 
 
 def _record_skipped_nodes(
@@ -328,6 +333,9 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:
             return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
+        # An offline node is not expected to respond, but going offline does not repair its files.
+        if finding.kind is FindingKind.NODE_FAILED and Problem(finding.data_source, finding.text).concerns_file:
+            return finding.node not in unread_node_ids
         return True
 
     return was_rechecked

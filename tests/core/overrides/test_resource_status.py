@@ -64,6 +64,22 @@ def test_broken_file_is_an_error_until_it_is_seen_repaired(cloud: Cloud, finder:
     assert read_statuses(cloud) == IN_SYNC
 
 
+@pytest.mark.parametrize("source", ["astute", "globals"])
+def test_repair_ends_the_error_although_the_node_needs_a_sync_or_another_repair(cloud: Cloud, source: str) -> None:
+    cloud.write(2, "plugins/extra", {"answer": 42})
+    cloud.sync()
+    original_text = cloud.path(2, source).read_text()
+    for name in (source, "plugins/extra"):
+        cloud.path(2, name).write_text("workers: [")
+    cloud.cli("sync")
+    cloud.path(2, source).write_text(original_text)
+    cloud.env.overrides.set("workers", 4, node=2)
+    cloud.cli("watch")
+    statuses = read_statuses(cloud)
+    assert statuses.pop("plugins/extra")[0] == "ERROR"
+    assert statuses == IN_SYNC | {"astute": WAITING}
+
+
 def write_as_another_tool(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"workers": 4})
     cloud.cli("status")

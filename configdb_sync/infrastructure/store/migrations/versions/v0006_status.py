@@ -12,6 +12,10 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Add ``nodes.unchecked`` and ``tenant_resources.set_by_driver``. Both are false in the existing rows."""
-    op.add_column("nodes", sa.Column("unchecked", sa.Boolean, nullable=False, server_default=sa.false()))
-    op.add_column("tenant_resources", sa.Column("set_by_driver", sa.Boolean, nullable=False, server_default=sa.false()))
+    """Add the flags, which are false in the existing rows."""
+    for table, column in (
+        ("nodes", "unchecked"),
+        ("open_problems", "from_plan"),
+        ("tenant_resources", "set_by_driver"),
+    ):
+        op.add_column(table, sa.Column(column, sa.Boolean, nullable=False, server_default=sa.false()))
