@@ -231,3 +231,18 @@ def test_commands_show_another_drivers_verdict_until_a_sync(cloud: Cloud) -> Non
     assert "cables are pulled" in cloud.cli("status").err
     cloud.sync()
     assert read_statuses(cloud)["astute"][0] == "ACTIVE"
+
+
+@pytest.mark.parametrize("finder", ["watch", "sync"])
+def test_withheld_change_is_an_error_until_it_is_approved(cloud: Cloud, finder: str) -> None:
+    cloud.write(2, "globals", {f"key{number}": number for number in range(40)})
+    cloud.sync()
+    cloud.write(2, "globals", {"key0": 0})
+    cloud.cli(finder)
+    assert read_statuses(cloud) == IN_SYNC | {"globals": ("ERROR", "node 2: changes are waiting for approval")}
+    assert cloud.cli("approve", cloud.env.plan().unsafe_digest).code == 0
+    assert read_statuses(cloud) == IN_SYNC | {"globals": WAITING}
+    cloud.cli("watch")
+    assert read_statuses(cloud)["globals"][0] == "BUILD"
+    cloud.sync()
+    assert read_statuses(cloud) == IN_SYNC
