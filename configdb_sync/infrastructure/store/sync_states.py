@@ -49,6 +49,12 @@ def save_unchecked_ids(database: Database, environment_id: int, skipped_ids: set
         database.write(lambda connection: connection.execute(statement))
 
 
+def mark_all_unchecked(database: Database, environment_id: int | None = None) -> None:
+    """Record that the files of one or all environments may have changed since they were last examined."""
+    is_selected = sa.true() if environment_id is None else NODES.c.environment == environment_id
+    database.write(lambda connection: connection.execute(sa.update(NODES).where(is_selected).values(unchecked=True)))
+
+
 def clear_failures(
     database: Database, last_run: StoredRun, node_ids: Collection[str], is_fixed: Callable[[str, Problem], bool]
 ) -> None:

@@ -31,6 +31,7 @@ from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
 from configdb_sync.infrastructure.store.lease import acquire_file_lock
 from configdb_sync.infrastructure.store.records import mark_records_restored
 from configdb_sync.infrastructure.store.sqlite_files import LOCK_SUFFIX, add_suffix, build_sqlite_url, has_database
+from configdb_sync.infrastructure.store.sync_states import mark_all_unchecked
 from configdb_sync.infrastructure.store.tracked_nodes import list_tracked_environments
 from configdb_sync.operations.backup import archive, sqlite_copy
 from configdb_sync.operations.backup.archive import (
@@ -264,8 +265,10 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
                 # changed since the backup.
                 if kind is STATE_DATABASE and CONFIGDB_DATABASE_NAME in staged_paths:
                     mark_records_restored(database)
-                for environment_id in list_tracked_environments(database) if kind is STATE_DATABASE else ():
-                    DeploymentTracker(database, environment_id).mark_restored()
+                if kind is STATE_DATABASE:
+                    mark_all_unchecked(database)
+                    for environment_id in list_tracked_environments(database):
+                        DeploymentTracker(database, environment_id).mark_restored()
         except DamagedDatabaseError as error:
             raise StateError(
                 f"{name} in the backup is damaged: {error.reason}; nothing was changed", hint="use another backup"

@@ -30,6 +30,7 @@ from configdb_sync.infrastructure.store.approvals import Approvals
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease
 from configdb_sync.infrastructure.store.runs import RUNNING, RunStore, StoredRun
+from configdb_sync.infrastructure.store.sync_states import mark_all_unchecked
 from configdb_sync.operations.findings.detection import (
     FIXED_BY_SYNC_KINDS,
     build_error_finding,
@@ -157,6 +158,7 @@ class Watch:
         if last_run is not None and last_run != run_before:
             return self._save_skipped_round(environment_id, started_at, _describe_run(last_run))
         if plan_findings.skip_reason is not None:
+            mark_all_unchecked(self.database, environment_id)
             return self._save_skipped_round(environment_id, started_at, plan_findings.skip_reason)
 
         now = self.clock.now()

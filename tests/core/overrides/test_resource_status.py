@@ -246,3 +246,15 @@ def test_withheld_change_is_an_error_until_it_is_approved(cloud: Cloud, finder: 
     assert read_statuses(cloud)["globals"][0] == "BUILD"
     cloud.sync()
     assert read_statuses(cloud) == IN_SYNC
+
+
+def test_restored_backup_keeps_waiting_changes_and_says_that_the_nodes_are_unchecked(cloud: Cloud) -> None:
+    backup, session = cloud.root.with_name("backup.tar.gz"), cloud.env.session
+    cloud.env.overrides.set("workers", 4, node=2)
+    assert cloud.cli("admin", "backup", backup).code == 0
+    assert cloud.cli("admin", "restore", backup, "--replace").code == 0
+    assert "BUILD" in cloud.cli("tenant", "show", "admin").out
+    statuses = assert_all_views_agree(session, cloud.environment_id)
+    assert statuses["globals"] == ("ACTIVE", "nodes 1, 2: could not be checked")
+    cloud.cli("watch")
+    assert read_statuses(cloud) == IN_SYNC | {"astute": WAITING}

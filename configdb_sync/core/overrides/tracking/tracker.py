@@ -363,4 +363,6 @@ def _mark_restored(_node_id: str, node: TrackedNode) -> TrackedNode:
 
     ``fuel_digest`` is cleared, because an override that equaled Fuel's value may have changed after the backup.
     """
-    return TrackedNode(tuple(replace(entry, fuel_digest=None) for entry in node.keys), is_restored=True)
+    keys = tuple(replace(entry, fuel_digest=None) for entry in node.keys)
+    check = KeyCheck(node.check.pending, pending_sources=node.check.pending_sources)
+    return TrackedNode(keys, is_restored=True, check=check, expiries=node.expiries)
