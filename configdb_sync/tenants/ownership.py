@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
@@ -197,7 +198,7 @@ def set_status(
     for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_ORIGIN, origin_changes)):
         if rows:
             transaction.connection.execute(statement, rows)
-    _update_parents(transaction, changed_holdings, deltas_by_holding, locked_tenants)
+    _update_parents(transaction, changed_holdings, deltas_by_holding, locked_tenants, is_syncing=run_id is not None)
     return len(status_changes)
 
 
@@ -220,27 +221,32 @@ def _update_parents(
     holding_numbers: Collection[int],
     deltas_by_holding: Mapping[int, StatusCounts],
     tenants_by_number: Mapping[int, Tenant],
+    *,
+    is_syncing: bool,
 ) -> None:
     """Update the holdings whose data sources have changed, and their tenants.
 
     ``deltas_by_holding`` omits the holdings in which only details have changed. All holdings are in one environment, so
-    each has a different tenant.
+    each has a different tenant. A sync ends the drivers' verdicts, which would otherwise outlive the tenant service.
     """
     for row in transaction.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number.in_(holding_numbers))).all():
         holding = parse_holding(row)
         for parent in (holding, tenants_by_number[holding.tenant]):
-            if holding.number in deltas_by_holding:
-                transaction.add_counts(parent, deltas_by_holding[holding.number])
+            owner = replace(parent, is_set_by_driver=False) if is_syncing else parent
+            if holding.number in deltas_by_holding or owner != parent:
+                transaction.add_counts(owner, deltas_by_holding.get(holding.number, StatusCounts()))
             else:
-                transaction.update_details(parent)
+                # The tag identifies a move preview, which shows no details (T10).
+                transaction.add_counts(owner, StatusCounts(), tag=owner.tag)
 
 
 def set_aggregate_status(
-    transaction: RegistryTransaction, owner: Tenant | EnvironmentHolding, update: StatusUpdate
+    transaction: RegistryTransaction, owner: Tenant | EnvironmentHolding, update: StatusUpdate, *, by_driver: bool
 ) -> None:
     """Store the status that the status drivers reported for a tenant or for one of its environments (S7).
 
     If the row has changed since ``owner`` was read, the reported status may be outdated, and is discarded.
+    ``by_driver`` is false if the status only follows from what ``owner`` contains.
     """
     table, tenant_number = (TENANTS, owner.number) if isinstance(owner, Tenant) else (HOLDINGS, owner.tenant)
     tenant = transaction.lock_tenants_by_number([tenant_number]).get(tenant_number)
@@ -251,6 +257,7 @@ def set_aggregate_status(
         .values(
             status=status,
             status_details=details,
+            set_by_driver=by_driver,
             version=table.c.version + 1,
             tag=table.c.tag + int(status != owner.status),
             updated=transaction.time,

@@ -27,6 +27,7 @@ from configdb_sync.tenants.status import (
     StatusUpdate,
     join_details,
     list_worse_statuses,
+    rank_status,
     select_worst,
     truncate_details,
 )
@@ -61,7 +62,8 @@ def build_change_info(clock: Clock, actor: str, origin: str) -> ChangeInfo:
 class StatusRow:
     """The columns shared by the tenant, environment and data source rows in the tenant registry.
 
-    See ``infrastructure.store.tenant_schema``.
+    See ``infrastructure.store.tenant_schema``. ``is_set_by_driver`` is true if the status comes from a driver other
+    than the ``sync`` driver.
     """
 
     number: int
@@ -71,6 +73,7 @@ class StatusRow:
     tag: int
     created_at: int
     updated_at: int
+    is_set_by_driver: bool
 
 
 @dataclass(frozen=True)
@@ -119,7 +122,7 @@ class EnvironmentHolding(StatusRow):
     @property
     def is_busy(self) -> bool:
         """Whether a status driver reports BUILD for the environment itself (T7)."""
-        return self.status is Status.BUILD and not self.counts.build
+        return self.status is Status.BUILD and self.is_set_by_driver
 
 
 @dataclass(frozen=True)
@@ -132,7 +135,6 @@ class Resource(StatusRow):
         entered: The holding's version at the time when the data source was added to it. This shows whether the data
             source was part of an earlier move of the holding, and so whether its old URL must be redirected.
         run: The ID of the sync run that is processing the data source, if any.
-        is_set_by_driver: Whether the status comes from a driver other than the ``sync`` driver.
     """
 
     holding: int
@@ -141,7 +143,6 @@ class Resource(StatusRow):
     definition: int | None
     entered: int
     run: str | None
-    is_set_by_driver: bool = False
 
     @property
     def is_busy(self) -> bool:
@@ -149,40 +150,30 @@ class Resource(StatusRow):
         return self.status is Status.BUILD and (self.run is not None or self.is_set_by_driver)
 
 
-def _parse_status(value: str | None) -> Status | None:
-    return None if value is None else Status(value)
-
-
 # Rows are unpacked by position, so that the same functions can parse slices of a joined row.
 
 
-def parse_tenant(row: Sequence[Any]) -> Tenant:
-    """Convert a row of the ``tenants`` table to a ``Tenant``."""
-    (
-        number,
-        tenant_id,
-        metadata,
-        updatable,
-        size,
-        active,
-        build,
-        error,
-        status,
-        details,
-        *tracking_columns,
-        deleted_at,
-        purge_after,
-        token_replaced_at,
-    ) = row
-    version, tag, created_at, updated_at = tracking_columns
-    return Tenant(
-        number,
-        _parse_status(status),
+def _parse_shared_columns(columns: Sequence[Any]) -> tuple[Status | None, str | None, int, int, int, int, bool]:
+    """Return the fields of a ``StatusRow`` that follow its number."""
+    status, details, version, tag, created_at, updated_at, set_by_driver = columns
+    return (
+        None if status is None else Status(status),
         details,
         version,
         tag,
         created_at,
         updated_at,
+        bool(set_by_driver),
+    )
+
+
+def parse_tenant(row: Sequence[Any]) -> Tenant:
+    """Convert a row of the ``tenants`` table to a ``Tenant``."""
+    number, tenant_id, metadata, updatable, size, active, build, error, *other_columns = row
+    *shared_columns, deleted_at, purge_after, token_replaced_at = other_columns
+    return Tenant(
+        number,
+        *_parse_shared_columns(shared_columns),
         tenant_id,
         json.loads(metadata),
         bool(updatable),
@@ -195,20 +186,17 @@ def parse_tenant(row: Sequence[Any]) -> Tenant:
 
 def parse_holding(row: Sequence[Any]) -> EnvironmentHolding:
     """Convert a row of the ``tenant_holdings`` table to an ``EnvironmentHolding``."""
-    number, tenant, environment, home, size, active, build, error, status, details, *tracking_columns = row
-    version, tag, created_at, updated_at = tracking_columns
-    shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
-    return EnvironmentHolding(*shared_fields, tenant, environment, bool(home), StatusCounts(size, active, build, error))
+    number, tenant, environment, home, size, active, build, error, *shared_columns = row
+    counts = StatusCounts(size, active, build, error)
+    return EnvironmentHolding(number, *_parse_shared_columns(shared_columns), tenant, environment, bool(home), counts)
 
 
 def parse_resource(row: Sequence[Any]) -> Resource:
     """Convert a row of the ``tenant_resources`` table to a ``Resource``."""
-    number, holding, environment, name, definition, entered, run, status, details, *tracking_columns, set_by_driver = (
-        row
+    number, holding, environment, name, definition, entered, run, *shared_columns = row
+    return Resource(
+        number, *_parse_shared_columns(shared_columns), holding, environment, name, definition, entered, run
     )
-    version, tag, created_at, updated_at = tracking_columns
-    shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
-    return Resource(*shared_fields, holding, environment, name, definition, entered, run, bool(set_by_driver))
 
 
 def find_tenant(connection: Connection, tenant_id: str) -> Tenant | None:
@@ -371,33 +359,23 @@ class RegistryTransaction:
         are computed from it.
 
         The tenant must be locked. Update the environment rows before the tenant row, because the tenant's status is
-        derived from them.
+        derived from them. A driver's verdict on the row is kept, unless the derived status is worse.
         """
         table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
         counts = owner.counts + delta
         status, details = derive_status(self.connection, replace(owner, counts=counts))
+        keeps_verdict = owner.is_set_by_driver and counts.size > 0 and rank_status(owner.status) >= rank_status(status)
+        if keeps_verdict:
+            status, details = owner.status, owner.details
         values: dict[str, object] = {
             **vars(counts),
             "status": status,
             "status_details": details,
+            "set_by_driver": keeps_verdict,
             "version": table.c.version + 1,
             "tag": table.c.tag + 1,
             "updated": self.time,
             **columns,
-        }
-        self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
-
-    def update_details(self, owner: Tenant | EnvironmentHolding) -> None:
-        """Update a row after the details of its data sources have changed, but not their statuses.
-
-        A driver's verdict on the row is kept. So is the ``tag``, because a move preview shows no details (T10).
-        """
-        table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
-        status, details = derive_status(self.connection, owner)
-        values = {
-            "status_details": details if status is owner.status else owner.details,
-            "version": table.c.version + 1,
-            "updated": self.time,
         }
         self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
 

@@ -177,13 +177,18 @@ class DriverChain:
 
     def _refresh_aggregates(self, rows: Mapping[ResourcePath, Tenant | EnvironmentHolding], resource_kind: str) -> bool:
         """Poll the drivers for a tenant or for environments, and store the changes."""
-        contexts = [StatusContext(path, row.status, row.details) for path, row in rows.items()]
+        contexts = [
+            StatusContext(path, row.status, row.details, is_set_by_driver=row.is_set_by_driver)
+            for path, row in rows.items()
+        ]
         results, is_fresh = self._poll_drivers(contexts, resource_kind)
         for row, result in zip(rows.values(), results, strict=True):
             # A driver cannot give a parent a better status than its children have.
-            update = select_worst((result.status, truncate_details(result.details)), self._registry.derive_status(row))
-            if update != (row.status, row.details):
-                self._registry.set_aggregate_status(self._build_change_info(), row, update)
+            derived = self._registry.derive_status(row)
+            update = select_worst((result.status, truncate_details(result.details)), derived)
+            by_driver = result.is_set_by_driver and update != derived
+            if (*update, by_driver) != (row.status, row.details, row.is_set_by_driver):
+                self._registry.set_aggregate_status(self._build_change_info(), row, update, by_driver=by_driver)
         return is_fresh
 
     def _build_change_info(self) -> ChangeInfo:

@@ -59,7 +59,7 @@ class StatusContext:
     """The status of a tenant, environment or data source, as stored or as changed by earlier drivers.
 
     For a data source, ``definition`` is its ID in ConfigDB and ``run`` is the sync run that is processing it.
-    ``is_set_by_driver`` is true if a driver other than the ``sync`` driver has changed the status.
+    ``is_set_by_driver`` is true if a driver other than the ``sync`` driver has changed the status or its details.
     """
 
     path: ResourcePath
@@ -304,7 +304,7 @@ class GuardedDriver:
             get_status = getattr(self._driver, f"get_{resource_kind}_status")
             for context in contexts:
                 result = validate_driver_result(context, get_status(context))
-                is_changed = context.is_set_by_driver or result.status is not context.status
+                is_changed = context.is_set_by_driver or result != context
                 results.append(
                     replace(result, is_set_by_driver=is_changed and not isinstance(self._driver, SyncDriver))
                 )

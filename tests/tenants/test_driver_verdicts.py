@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.tenants.errors import ResourceBusyError
+from configdb_sync.tenants.errors import RegistryUnavailableError, ResourceBusyError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status, StatusUpdate
@@ -150,6 +150,42 @@ def test_only_another_drivers_build_blocks_a_move(
     monkeypatch.setitem(DECISIONS, "astute", (Status.BUILD, "waiting"))
     chain.refresh(TENANT)
     assert registry.move(create_change_info(), [TENANT], "b") == 4
+
+
+@pytest.mark.parametrize("path", [DATA_SOURCE, ENVIRONMENT], ids=lambda path: path.relative)
+def test_waiting_change_does_not_hide_a_drivers_build_from_a_move(
+    registry: Registry, chain: DriverChain, driver: FlagDriver, monkeypatch: pytest.MonkeyPatch, path: ResourcePath
+) -> None:
+    monkeypatch.setitem(DECISIONS, "astute", (Status.BUILD, "waiting"))
+    driver.flags[path] = Status.BUILD
+    chain.refresh(TENANT)
+    with pytest.raises(ResourceBusyError):
+        registry.move(create_change_info(), [TENANT], "b")
+    driver.flags.clear()
+    chain.refresh(TENANT)
+    assert registry.move(create_change_info(), [TENANT], "b") == 4
+
+
+@pytest.mark.parametrize("path", [ENVIRONMENT, TENANT], ids=["environment", "tenant"])
+def test_verdict_outlasts_changes_to_the_data_sources_until_a_sync(
+    registry: Registry, chain: DriverChain, driver: FlagDriver, path: ResourcePath
+) -> None:
+    driver.flags[path] = Status.ERROR
+    chain.refresh(TENANT)
+    for update in ((Status.ACTIVE, "not deployed"), (Status.BUILD, "waiting")):
+        registry.set_status(create_change_info(), 1, {"astute": update}, decided_names=["astute"])
+        assert read_statuses(registry)[PATHS.index(path)] == (Status.ERROR, "flagged")
+    registry.set_status(create_change_info(), 1, {"astute": (Status.BUILD, "syncing")}, "req-1")
+    assert registry.get_tenant("a").status is Status.BUILD
+
+
+def test_status_that_cannot_be_stored_is_reported_as_stale(
+    registry: Registry, chain: DriverChain, driver: FlagDriver
+) -> None:
+    driver.flags[DATA_SOURCE] = Status.ERROR
+    with mock.patch.object(Registry, "write", side_effect=RegistryUnavailableError("the disk is full")):
+        assert not chain.refresh(DATA_SOURCE)
+    assert registry.get_data_source(DATA_SOURCE).status is Status.ACTIVE
 
 
 def test_tenant_follows_an_environment_through_other_runs_and_moves(

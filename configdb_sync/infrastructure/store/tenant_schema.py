@@ -38,6 +38,7 @@ def _build_status_and_version_columns() -> list[sa.Column[object]]:
         sa.Column("tag", sa.BigInteger, nullable=False, server_default="1"),
         sa.Column("created", sa.BigInteger, nullable=False),
         sa.Column("updated", sa.BigInteger, nullable=False),
+        sa.Column("set_by_driver", sa.Boolean, nullable=False, server_default=sa.false()),
     ]
 
 
@@ -96,7 +97,6 @@ RESOURCES = sa.Table(
     sa.Column("entered", sa.BigInteger, nullable=False),
     sa.Column("run", sa.Text, nullable=True),
     *_build_status_and_version_columns(),
-    sa.Column("set_by_driver", sa.Boolean, nullable=False, server_default=sa.false()),
     sa.UniqueConstraint("environment", "name"),
     sa.Index("ix_tenant_resources_holding_name", "holding", "name"),
     sqlite_autoincrement=True,

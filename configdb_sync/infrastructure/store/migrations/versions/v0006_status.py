@@ -16,6 +16,8 @@ def upgrade() -> None:
     for table, column in (
         ("nodes", "unchecked"),
         ("open_problems", "from_plan"),
+        ("tenants", "set_by_driver"),
+        ("tenant_holdings", "set_by_driver"),
         ("tenant_resources", "set_by_driver"),
     ):
         op.add_column(table, sa.Column(column, sa.Boolean, nullable=False, server_default=sa.false()))
