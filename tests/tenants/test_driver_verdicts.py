@@ -183,7 +183,7 @@ def test_status_that_cannot_be_stored_is_reported_as_stale(
     registry: Registry, chain: DriverChain, driver: FlagDriver
 ) -> None:
     driver.flags[DATA_SOURCE] = Status.ERROR
-    with mock.patch.object(Registry, "write", side_effect=RegistryUnavailableError("the disk is full")):
+    with mock.patch.object(Registry, "write", side_effect=RegistryUnavailableError("the disk is full", hint="free it")):
         assert not chain.refresh(DATA_SOURCE)
     assert registry.get_data_source(DATA_SOURCE).status is Status.ACTIVE
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import NamedTuple
 
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -85,7 +85,6 @@ class Evidence:
         unchecked_ids: The nodes that their last sync or check skipped, for example because they were offline.
         checked_at: The time when the watcher last finished comparing the nodes with ConfigDB.
         has_failed_nodes: Whether any node failed in the latest run.
-        now: The time that decides which rules have expired.
     """
 
     matrix: SyncMatrix
@@ -95,7 +94,6 @@ class Evidence:
     unchecked_ids: Collection[str] = ()
     checked_at: datetime | None = None
     has_failed_nodes: bool = False
-    now: datetime = datetime.min.replace(tzinfo=UTC)
 
 
 class Reason(NamedTuple):
@@ -134,8 +132,8 @@ class Decision:
         return _combine(reasons, is_synced=state is not None)
 
 
-def decide_status(evidence: Evidence) -> Decision:
-    """Return the status of an environment's data sources and files.
+def decide_status(evidence: Evidence, now: datetime) -> Decision:
+    """Return the status of an environment's data sources and files. ``now`` decides which rules have expired.
 
     While a sync is running, all data sources are BUILD, because the sync may create or repair any of their files.
     """
@@ -148,7 +146,7 @@ def decide_status(evidence: Evidence) -> Decision:
 
     reasons_by_file: dict[tuple[str | None, str], list[Reason]] = defaultdict(list)
     reasons_by_source: dict[str, list[Reason]] = defaultdict(list)
-    for reason in _iter_reasons(evidence, sources_by_node):
+    for reason in _iter_reasons(evidence, sources_by_node, now):
         for source in _select_sources(reason, evidence.owned_sources, sources_by_node):
             reasons_by_file[reason.node, source].append(reason)
             reasons_by_source[source].append(reason)
@@ -159,7 +157,7 @@ def decide_status(evidence: Evidence) -> Decision:
         name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in evidence.owned_sources
     }
     expiry_times = (entry.time for node in evidence.tracked_nodes.values() for entry in node.expiries)
-    next_expiry = min((time for time in expiry_times if time > evidence.now), default=None)
+    next_expiry = min((time for time in expiry_times if time > now), default=None)
     return Decision(updates, None, reasons_by_file, next_expiry)
 
 
@@ -195,7 +193,9 @@ def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
     return ordered[0].status, join_details(texts)
 
 
-def _iter_reasons(evidence: Evidence, sources_by_node: Mapping[str | None, set[str]]) -> Iterator[Reason]:
+def _iter_reasons(
+    evidence: Evidence, sources_by_node: Mapping[str | None, set[str]], now: datetime
+) -> Iterator[Reason]:
     if run := evidence.matrix.latest_run:
         yield from _explain_run(run, evidence)
     for row in evidence.matrix.rows:
@@ -205,7 +205,7 @@ def _iter_reasons(evidence: Evidence, sources_by_node: Mapping[str | None, set[s
         if row.node in evidence.unchecked_ids:
             yield Reason(Status.ACTIVE, "could not be checked", row.node)
     for node_id in sorted(evidence.tracked_nodes, key=natural_sort_key):
-        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id], evidence.now)
+        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id], now)
     yield from _explain_findings(evidence.findings, evidence.tracked_nodes.values(), sources_by_node[None])
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
+from tests.core.deploy.controllers import set_online
 from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed
 
 pytestmark = pytest.mark.slow
@@ -39,4 +40,25 @@ def test_failed_rollout_is_an_error_of_its_data_source_until_it_is_repaired(fuel
         fuel.env.overrides.unset(key, role="compute")
     assert "ERROR" not in dict(list_remarks(fuel))
     fuel.deploy()
+    assert list_remarks(fuel) == []
+
+
+@pytest.mark.parametrize("finder", ["watch", "sync"])
+@pytest.mark.parametrize("source", ["astute", "globals"])
+def test_broken_file_remains_an_error_while_its_node_is_offline(fuel: FuelCloud, source: str, finder: str) -> None:
+    fuel.cloud.path(2, source).write_text("workers: [")
+    fuel.cloud.cli(finder)
+    set_online(fuel, 2, is_online=False)
+    for command in ("watch", "sync"):
+        fuel.cloud.cli(command)
+        assert "could not be checked" in dict(list_remarks(fuel))["ERROR"]
+
+
+def test_details_mention_a_check_that_was_skipped_during_a_deployment(fuel: FuelCloud) -> None:
+    node = fuel.engine.get_nodes()[0]
+    node["status"] = "deploying"
+    fuel.cloud.cli("watch")
+    assert dict(list_remarks(fuel))["ACTIVE"].endswith("could not be checked")
+    node["status"] = "ready"
+    fuel.cloud.cli("watch")
     assert list_remarks(fuel) == []

@@ -6,13 +6,15 @@ from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from configdb_sync.api.status import decide_statuses
 from configdb_sync.api.wiring.failed_starts import record_failed_start
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.errors import BusError
+from configdb_sync.errors import BusError, NodeError
+from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenants.status import Status
 from tests.support.cloud import Cloud
@@ -80,6 +82,17 @@ def test_repair_ends_the_error_although_the_node_needs_a_sync_or_another_repair(
     assert statuses == IN_SYNC | {"astute": WAITING}
 
 
+def test_failed_write_is_an_error_for_as_long_as_it_is_needed(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    with mock.patch.object(DirectoryNodes, "write", side_effect=NodeError("read-only file system")):
+        cloud.cli("sync")
+    cloud.cli("watch")
+    assert read_statuses(cloud)["astute"][0] == "ERROR"
+    cloud.env.overrides.unset("workers", node=2)
+    cloud.cli("watch")
+    assert read_statuses(cloud) == IN_SYNC
+
+
 def write_as_another_tool(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"workers": 4})
     cloud.cli("status")
@@ -105,7 +118,7 @@ def test_change_in_configdb_is_build_until_the_sync(cloud: Cloud, change: str) -
 
 
 @pytest.mark.parametrize(
-    ("source", "key"), [("astute", "new"), ("astute", "workers"), ("plugins/extra", "new"), ("override/common", "new")]
+    ("source", "key"), [("astute", "new"), ("astute", "workers"), ("plugins/extra", "new"), ("override/node", "new")]
 )
 def test_inherited_value_gives_the_status_that_the_watcher_would_find(cloud: Cloud, source: str, key: str) -> None:
     cloud.write(2, "plugins/extra", {"answer": 42})
@@ -235,9 +248,7 @@ def test_commands_show_another_drivers_verdict_until_a_sync(cloud: Cloud) -> Non
 
 @pytest.mark.parametrize("finder", ["watch", "sync"])
 def test_withheld_change_is_an_error_until_it_is_approved(cloud: Cloud, finder: str) -> None:
-    cloud.write(2, "globals", {f"key{number}": number for number in range(40)})
-    cloud.sync()
-    cloud.write(2, "globals", {"key0": 0})
+    cloud.write(2, "globals", {"replaces_all_keys": True})
     cloud.cli(finder)
     assert read_statuses(cloud) == IN_SYNC | {"globals": ("ERROR", "node 2: changes are waiting for approval")}
     assert cloud.cli("approve", cloud.env.plan().unsafe_digest).code == 0
