@@ -163,12 +163,8 @@ class Workspace:
         Raises:
             SettingsError: The digest is malformed.
         """
-        from configdb_sync.api.wiring.tracking import track_approval
-
         with closing(self.session.open_database()) as database:
-            change_count = Approvals(database, self.session.clock).approve(digest, self.session.author)
-            track_approval(self.session, database, digest)
-        return change_count
+            return Approvals(database, self.session.clock).approve(digest, self.session.author)
 
     def list_environment_ids(self) -> list[int]:
         """Return the sorted IDs of all environments that exist in ConfigDB or have been synced.

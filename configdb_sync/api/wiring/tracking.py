@@ -22,14 +22,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.infrastructure.store.approvals import Approvals
-from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.operations.findings.lifecycle import (
-    record_approval,
-    record_blocked_changes,
-    record_deployments,
-    record_edited_values,
-)
+from configdb_sync.operations.findings.lifecycle import record_blocked_changes, record_deployments, record_edited_values
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
@@ -102,16 +95,6 @@ def track_changes(
         finally:
             with OptionalSteps().attempt(Step.STATUS):
                 store_status(session, tracker.database, storage.environment_id)
-
-
-def track_approval(session: Session, database: Database, digest: str) -> None:
-    """Update the findings and the status after withheld changes were approved (S8). A failure is only logged."""
-    with OptionalSteps().attempt(Step.STATUS):
-        approvals = Approvals(database, session.clock)
-        if (environment_id := approvals.find_environment(digest)) is not None:
-            files = {(change.node, change.data_source) for change in approvals.list_approved(environment_id).changes}
-            record_approval(FindingStore(database, session.clock), environment_id, files)
-            store_status(session, database, environment_id)
 
 
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:

@@ -212,12 +212,6 @@ class Approvals:
         changes = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
         return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
 
-    def find_environment(self, digest: str) -> int | None:
-        """Return the ID of the environment whose changes have this digest, or None if they are unknown."""
-        query = sa.select(WITHHELD.c.digest, WITHHELD.c.environment)
-        rows = self._database.read(lambda connection: connection.execute(query).all())
-        return next((row.environment for row in rows if row.digest == digest), None)
-
     def attach_changes(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
         """Store the list of changes in an approval that so far contains only their digest.
 

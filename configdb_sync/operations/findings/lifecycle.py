@@ -169,20 +169,6 @@ def record_edited_values(store: FindingStore, environment_id: int, files: Iterab
     store.save(environment_id, findings, lambda _: False)
 
 
-def record_approval(store: FindingStore, environment_id: int, files: Collection[tuple[str, str]]) -> None:
-    """Replace the ``withheld`` findings of the approved ``(node ID, data source)`` with ``pending`` findings (S8)."""
-
-    def is_approved(finding: Finding) -> bool:
-        return finding.kind is FindingKind.WITHHELD and (finding.node, finding.data_source) in files
-
-    text = "an approved change is waiting for a sync"
-    findings = [
-        Finding(environment_id, FindingKind.PENDING, text, finding.node, finding.data_source, count=0)
-        for finding in filter(is_approved, store.list_open(environment_id))
-    ]
-    store.save(environment_id, findings, is_approved)
-
-
 def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:
     """Resolve the findings for the keys that no longer wait for a deployment."""
     waiting = {(node_id, format_key(entry.key)) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}

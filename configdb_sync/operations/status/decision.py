@@ -61,6 +61,7 @@ STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
 
 _PHRASES = {
     **HEADLINES,
+    FindingKind.WITHHELD: "changes are withheld until an operator has approved and synced them",
     FindingKind.DRIFT: "a file was edited, and differs from ConfigDB until the next sync",
     FindingKind.CONFIGDB_UNAVAILABLE: "the watcher could not check the nodes, because ConfigDB was unavailable",
     FindingKind.NODES_UNAVAILABLE: "the watcher could not check the nodes, because they were unreachable",

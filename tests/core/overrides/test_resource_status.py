@@ -247,14 +247,14 @@ def test_commands_show_another_drivers_verdict_until_a_sync(cloud: Cloud) -> Non
 
 
 @pytest.mark.parametrize("finder", ["watch", "sync"])
-def test_withheld_change_is_an_error_until_it_is_approved(cloud: Cloud, finder: str) -> None:
+def test_withheld_change_is_an_error_until_it_is_approved_and_synced(cloud: Cloud, finder: str) -> None:
     cloud.write(2, "globals", {"replaces_all_keys": True})
     cloud.cli(finder)
-    assert read_statuses(cloud) == IN_SYNC | {"globals": ("ERROR", "node 2: changes are waiting for approval")}
+    withheld = ("ERROR", "node 2: changes are withheld until an operator has approved and synced them")
+    assert read_statuses(cloud) == IN_SYNC | {"globals": withheld}
     assert cloud.cli("approve", cloud.env.plan().unsafe_digest).code == 0
-    assert read_statuses(cloud) == IN_SYNC | {"globals": WAITING}
-    cloud.cli("watch")
-    assert read_statuses(cloud)["globals"][0] == "BUILD"
+    cloud.cli("watch", "--apply")  # The watcher never uploads a node's changes, so a person must still sync.
+    assert read_statuses(cloud)["globals"] == withheld
     cloud.sync()
     assert read_statuses(cloud) == IN_SYNC
 
