@@ -20,7 +20,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.overrides.tracking.states import DeploymentState, TrackedNode
+from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, DeploymentState, TrackedNode
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.operations.findings.model import HEADLINES, Finding, FindingKind
@@ -247,7 +247,7 @@ def _explain_keys(node_id: str, node: TrackedNode, now: datetime) -> Iterator[Re
         sources = {source for _, source in node.check.pending_sources | expired}
         yield Reason(Status.BUILD, _PHRASES[FindingKind.PENDING], node_id, sources)
     expired_keys = {key for key, _ in expired}
-    synced_keys = (entry for entry in node.synced_keys if entry.key not in expired_keys)
+    synced_keys = (entry for entry in node.synced_keys if entry.key not in expired_keys and entry.digest != NOT_WRITTEN)
     undeployed = ((entry.state, entry.data_sources) for entry in synced_keys if entry.state.is_outstanding)
     for state, data_sources in dict.fromkeys(undeployed):
         is_certain = state is DeploymentState.WAITING
