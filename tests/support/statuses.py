@@ -21,6 +21,7 @@ from configdb_sync.operations.status.queries import read_owners
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.policy import TenantTokenAccess
+from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DriverServices, load_drivers
 from configdb_sync.tenants.tokens import derive_token
@@ -42,6 +43,8 @@ def assert_all_views_agree(session: Session, environment_id: int) -> dict[str, t
 
     Return the status and details of each used data source, as its tenant reads them.
     """
+    with closing(session.open_database()) as database:
+        first_read = decide_statuses(session, StatusHistory(database, session.clock), environment_id)
     summaries = [entry for entry in export_status(session, None).summaries if entry.environment == environment_id]
     if not summaries:
         return {}
@@ -67,6 +70,10 @@ def assert_all_views_agree(session: Session, environment_id: int) -> dict[str, t
         pages = {entry["environment"]: entry for entry in _get(admin, "/environments").json["environments"]}
         matrix, metrics = _get(admin, command.links.matrix).json, _get(admin, "/metrics").text
     assert not failures
+    for name, (status, details) in sources.items():
+        assert format_status(first_read[name][0]) == status, (
+            f"before the command, {name} was {first_read[name]}: {details}"
+        )
     page = pages[environment_id]
     assert (page["status"], page["status_details"]) == (command.status, command.status_details)
     assert command.status == max((status for status, _ in sources.values()), key=_BEST_TO_WORST.index, default=None)
