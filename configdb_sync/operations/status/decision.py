@@ -206,7 +206,7 @@ def _iter_reasons(
         if row.node in evidence.unchecked_ids:
             yield Reason(Status.ACTIVE, "could not be checked", row.node)
     for node_id in sorted(evidence.tracked_nodes, key=natural_sort_key):
-        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id], now)
+        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id].apply_expiries(now))
     yield from _explain_findings(evidence.findings, evidence.tracked_nodes.values(), sources_by_node[None])
 
 
@@ -240,14 +240,12 @@ def _explain_problem(
         yield Reason(Status.ERROR, "cannot be synced", node_id, node_sources - quoted_sources)
 
 
-def _explain_keys(node_id: str, node: TrackedNode, now: datetime) -> Iterator[Reason]:
+def _explain_keys(node_id: str, node: TrackedNode) -> Iterator[Reason]:
     """Yield the reasons for a node's overridden keys that wait for a sync or a deployment."""
-    expired = {(entry.key, entry.data_source) for entry in node.expiries if entry.time <= now}
-    if node.check.pending or (expired and not node.check.is_missing):
-        sources = {source for _, source in node.check.pending_sources | expired}
+    if node.check.pending:
+        sources = {source for _, source in node.check.pending_sources}
         yield Reason(Status.BUILD, _PHRASES[FindingKind.PENDING], node_id, sources)
-    expired_keys = {key for key, _ in expired}
-    synced_keys = (entry for entry in node.synced_keys if entry.key not in expired_keys and entry.digest != NOT_WRITTEN)
+    synced_keys = (entry for entry in node.synced_keys if entry.digest != NOT_WRITTEN)
     undeployed = ((entry.state, entry.data_sources) for entry in synced_keys if entry.state.is_outstanding)
     for state, data_sources in dict.fromkeys(undeployed):
         is_certain = state is DeploymentState.WAITING

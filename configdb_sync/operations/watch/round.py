@@ -19,6 +19,8 @@ from typing import Any
 from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.tracking.pending import forecast_expiries
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -235,11 +237,19 @@ class Watch:
         tracker_stamp = tracker.store.read_stamp()
         read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
         tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
+        expiries = {}
+
+        def note_expiries(rendering: Rendering) -> None:
+            expiries[rendering.data.node.id] = forecast_expiries(rendering)
+
         with LargeBlockCache().activate(), self.open_view(plan.environment) as view:
             # Skip the nodes that were read but have no digests in the plan. They either have no overrides, or are
             # unchanged since their last complete sync.
-            key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
+            key_states = view.list_key_states(
+                skipped_ids=read_ids - plan.seen_digests.keys(), on_rendering=note_expiries
+            )
             tracker.record_states(key_states, view.inventory.missing_ids, view.now)
+            tracker.record_expiries(expiries)
             if tracker.store.read_stamp() != tracker_stamp:
                 # The watcher does not lock the environment, so it may have overwritten the key counts from a concurrent
                 # override change. Mark the counts as invalid.

@@ -184,6 +184,17 @@ def test_expiry_changes_the_status_without_a_command(
         assert poll()["astute"][0] is Status.ACTIVE
 
 
+@pytest.mark.parametrize("commands", ["", "watch", "sync", "sync watch"])
+@pytest.mark.parametrize("value", [True, False], ids=["new value", "Fuel's value"])
+def test_expiry_is_build_only_if_a_file_must_change(cloud: Cloud, commands: str, value: bool) -> None:
+    cloud.env.overrides.set("verbose", value, node=2, duration="1h")
+    for command in commands.split():
+        cloud.cli(command)
+    cloud.clock.sleep(7200)
+    status, _ = assert_all_views_agree(cloud.env.session, cloud.environment_id)["globals"]
+    assert status == ("BUILD" if value and "sync" in commands else "ACTIVE")
+
+
 def test_waiting_change_can_be_moved_and_takes_its_details_along(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
     assert "waiting" in cloud.cli("tenant", "show", "admin").out

@@ -20,7 +20,7 @@ from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
-from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, InputDigest, KeyCheck, KeyExpiry
+from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, ExpiryForecast, InputDigest, KeyCheck
 
 
 class KeyObservation(NamedTuple):
@@ -54,7 +54,7 @@ class NodeObservation(NamedTuple):
         inputs: The result of ``equivalent_nodes.digest_inputs`` after the sync. Empty if the result is uncertain.
         restored_keys: The keys that the sync had to write again, although their overrides had not changed since the
             previous sync.
-        expiries: The times when the node's temporary rules expire.
+        expiries: The result of ``pending.forecast_expiries``.
     """
 
     node_id: str
@@ -63,7 +63,7 @@ class NodeObservation(NamedTuple):
     was_wiped: bool = False
     inputs: frozenset[InputDigest] = frozenset()
     restored_keys: tuple[KeyObservation, ...] = ()
-    expiries: frozenset[KeyExpiry] = frozenset()
+    expiries: frozenset[ExpiryForecast] = frozenset()
 
 
 class KeyTracker(Protocol):

@@ -9,6 +9,7 @@ This module performs no I/O and does not read the clock.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import is_json_equal
@@ -16,13 +17,13 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks, render
+from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.core.overrides.tracking.states import (
     NOT_WRITTEN,
     DeploymentState,
+    ExpiryForecast,
     KeyDeployment,
-    KeyExpiry,
     KeySources,
     KeyState,
     NodeState,
@@ -30,6 +31,8 @@ from configdb_sync.core.overrides.tracking.states import (
 )
 
 _PENDING = NodeState(State.PENDING)
+_MAX_FORECASTS = 3
+"""The limit per top-level key. Each forecast costs a rendering, and the sync after an expiry computes the next ones."""
 
 
 _SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in DeploymentState} | {
@@ -70,19 +73,20 @@ def locate_pending_keys(rendering: Rendering, keys: Iterable[KeyPath]) -> KeySou
     return frozenset((key, source) for key in keys for source in find_pending_sources(rendering, key))
 
 
-def list_expiries(rendering: Rendering) -> frozenset[KeyExpiry]:
-    """Return when a node's temporary rules expire. A rule that a longer-lasting rule hides is omitted."""
-    expiries = set()
-    for rules in rendering.applied.values():
-        for index, rule in enumerate(rules):
-            if rule.expires_at is None:
-                continue
-            sources = set(find_target_sources(rendering.data, rule))
-            for winner in rules[index + 1 :]:
-                if is_prefix(winner.key, rule.key) and not winner.is_expired(rule.expires_at):
-                    sources.difference_update(find_target_sources(rendering.data, winner))
-            expiries |= {KeyExpiry(rule.key, source, rule.expires_at) for source in sources}
-    return intern_value(frozenset(expiries))
+def forecast_expiries(rendering: Rendering) -> frozenset[ExpiryForecast]:
+    """Return the keys that will be pending after a node's next rules expire, if nothing else changes.
+
+    The status uses the result to notice an expiry without reading ConfigDB (S8).
+    """
+    forecasts = set()
+    for top_level_key, rules in rendering.applied.items():
+        expiry_times = sorted({rule.expires_at for rule in rules if rule.expires_at})
+        for time in expiry_times[:_MAX_FORECASTS]:
+            later = render(rendering.data, replace(NO_RULES, rules=tuple(rules)), time)
+            keys = {*later.targets, *(entry.key for entry in later.data.ledger.synced)}
+            pending = locate_pending_keys(later, (key for key in keys if key[0] == top_level_key))
+            forecasts.add(ExpiryForecast(time, top_level_key, pending))
+    return intern_value(frozenset(forecasts))
 
 
 def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:

@@ -21,11 +21,11 @@ from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
-from configdb_sync.core.overrides.tracking.pending import list_expiries, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.pending import forecast_expiries, list_pending_keys, locate_pending_keys
 from configdb_sync.core.overrides.tracking.states import (
+    ExpiryForecast,
     InputDigest,
     KeyCheck,
-    KeyExpiry,
     KeySources,
     NodeKeys,
     TrackedNode,
@@ -53,13 +53,13 @@ class ChangedNode(NamedTuple):
         inputs: The digests that are used to find equivalent nodes.
         is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
             If it has not, the stored key states must be recomputed.
-        expiries: The times when the node's temporary rules expire.
+        expiries: The result of ``pending.forecast_expiries``.
     """
 
     pending: KeySources
     inputs: frozenset[InputDigest]
     is_tracked: bool
-    expiries: frozenset[KeyExpiry]
+    expiries: frozenset[ExpiryForecast]
 
     @classmethod
     def build(cls, rendering: Rendering, tracked: NodeKeys) -> ChangedNode:
@@ -72,7 +72,7 @@ class ChangedNode(NamedTuple):
         }
         is_tracked = all(key in pending for key, _ in synced ^ rendering.digests.items())
         inputs = digest_inputs(rendering, (entry.key for entry in tracked))
-        return cls(locate_pending_keys(rendering, pending), inputs, is_tracked, list_expiries(rendering))
+        return cls(locate_pending_keys(rendering, pending), inputs, is_tracked, forecast_expiries(rendering))
 
 
 @dataclass

@@ -13,9 +13,10 @@ from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
+from configdb_sync.core.overrides.tracking.pending import forecast_expiries
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
-from configdb_sync.core.overrides.tracking.states import DeploymentState, InputDigest, KeyState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, ExpiryForecast, InputDigest, KeyState, State
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 
 
@@ -52,7 +53,7 @@ def count_keys(
     # Read the versions of ConfigDB and the tracker before reading the nodes, to detect concurrent writes.
     revision, tracker_version = client.get_revision(tracker.environment_id), tracker.store.read_stamp()
     reader = open_reader()
-    states, inputs = _compute_states(tracker, reader)
+    states, inputs, expiries = _compute_states(tracker, reader)
     counts = Counter(entry.state for entry in states)
     is_unknown = summary.unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
     progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
@@ -62,6 +63,7 @@ def count_keys(
         with log_tracking_errors():
             tracker.record_states(states, reader.inventory.missing_ids, reader.now)
             tracker.record_inputs(inputs)
+            tracker.record_expiries(expiries)
             if revision is not None and tracker.summarize(summary.unknown_reason).progress == progress:
                 CountValidity(tracker.store, client).save(revision, reader.now)
     return progress
@@ -69,14 +71,16 @@ def count_keys(
 
 def _compute_states(
     tracker: DeploymentTracker, reader: StateReader
-) -> tuple[Sequence[KeyState], dict[str, frozenset[InputDigest]]]:
-    """Return all states, and the digests for ``equivalent_nodes`` by node ID. Unread nodes have no digests."""
+) -> tuple[Sequence[KeyState], dict[str, frozenset[InputDigest]], dict[str, frozenset[ExpiryForecast]]]:
+    """Return all states, and the input digests and expiry forecasts by node ID. Unread nodes have neither."""
     tracked, optional_steps = tracker.list_keys(), OptionalSteps()
     inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
+    expiries: dict[str, frozenset[ExpiryForecast]] = dict.fromkeys(inputs, frozenset())
 
     def note_inputs(rendering: Rendering) -> None:
         node_id = rendering.data.node.id
         with optional_steps.guard(Step.COUNTS):
             inputs[node_id] = digest_inputs(rendering, (entry.key for entry in tracked.get(node_id, ())))
+            expiries[node_id] = forecast_expiries(rendering)
 
-    return reader.list_key_states(on_rendering=note_inputs), inputs
+    return reader.list_key_states(on_rendering=note_inputs), inputs, expiries

@@ -7,13 +7,14 @@ option's *original lines* are its lines in the configuration file before it was 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 from typing import NamedTuple, Protocol, TypeAlias
 
 import msgspec
+from msgspec.structs import replace
 
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.ledger import KeyDigest
@@ -266,6 +267,13 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
     is_missing: bool = False
     pending_sources: KeySources = frozenset()
 
+    def replace_pending(self, sources: KeySources, top_level_keys: Collection[str] | None) -> KeyCheck:
+        """Return a copy with new pending keys. If ``top_level_keys`` is given, other keys are unchanged."""
+        pending = frozenset(key for key, _ in sources)
+        unaffected = {key for key in self.pending if top_level_keys is not None and key[0] not in top_level_keys}
+        sources |= {(key, source) for key, source in self.pending_sources if key in unaffected}
+        return replace(self, pending=pending | unaffected, untracked=self.untracked - pending, pending_sources=sources)
+
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
     """Return the overridden options that still have their original values in a node's configuration files (U40)."""
@@ -300,12 +308,12 @@ class InputDigest(NamedTuple):
     may_equal_fuel: bool = False
 
 
-class KeyExpiry(NamedTuple):
-    """The time when a key in one of a node's files becomes pending, because its rule expires (S8)."""
+class ExpiryForecast(NamedTuple):
+    """The keys under a top-level key that will be pending on a node from the time when a rule expires (S8)."""
 
-    key: KeyPath
-    data_source: str
     time: datetime
+    top_level_key: str
+    pending: KeySources
 
 
 class UnverifiedKey(msgspec.Struct, frozen=True):
@@ -348,7 +356,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
             or someone else writes to ConfigDB (see ``count_validity``).
         is_new: Fuel's latest deployment is the node's first deployment.
         unverified: The unverified changes that Fuel has deployed to the node since its last ``deploy`` batch, if any.
-        expiries: The expiry times that ``check`` does not reflect yet.
+        expiries: How the pending keys in ``check`` will change as rules expire.
     """
 
     keys: NodeKeys = ()
@@ -358,7 +366,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
     inputs: frozenset[InputDigest] = frozenset()
     is_new: bool = False
     unverified: UnverifiedChange | None = None
-    expiries: frozenset[KeyExpiry] = frozenset()
+    expiries: frozenset[ExpiryForecast] = frozenset()
 
     @property
     def first_unwatched_id(self) -> int | None:
@@ -380,3 +388,11 @@ class TrackedNode(msgspec.Struct, frozen=True):
         outdated_keys = self.check.pending | self.check.untracked
         keys = () if self.check.is_missing else self.listed_keys
         return tuple(entry for entry in keys if entry.key not in outdated_keys)
+
+    def apply_expiries(self, now: datetime) -> TrackedNode:
+        """Return the node with the keys that are pending at ``now``, according to its forecasts."""
+        check = self.check
+        for forecast in sorted(self.expiries):
+            if forecast.time <= now and not check.is_missing:
+                check = check.replace_pending(forecast.pending, [forecast.top_level_key])
+        return replace(self, check=check)

@@ -24,10 +24,10 @@ from configdb_sync.core.overrides.tracking.rows import decode_keys, decode_node,
 from configdb_sync.core.overrides.tracking.states import (
     Deployments,
     DeploymentState,
+    ExpiryForecast,
     InputDigest,
     KeyChange,
     KeyCheck,
-    KeyExpiry,
     KeySources,
     KeyState,
     NodeKeys,
@@ -102,17 +102,9 @@ class DeploymentTracker:
 
     def record_pending(self, pending_by_node: Mapping[str, KeySources], top_level_keys: Collection[str] | None) -> None:
         """Store the pending keys after an override change. If ``top_level_keys`` is given, other keys are unchanged."""
-
-        def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
-            old, sources = node.check, pending_by_node[node_id]
-            pending = frozenset(key for key, _ in sources)
-            unaffected = {key for key in old.pending if top_level_keys is not None and key[0] not in top_level_keys}
-            sources |= {(key, source) for key, source in old.pending_sources if key in unaffected}
-            return replace(
-                old, pending=pending | unaffected, untracked=old.untracked - pending, pending_sources=sources
-            )
-
-        self._update_checks(pending_by_node, build_check)
+        self._update_checks(
+            pending_by_node, lambda node_id, node: node.check.replace_pending(pending_by_node[node_id], top_level_keys)
+        )
 
     def record_inputs(
         self, inputs: Mapping[str, frozenset[InputDigest]], top_level_keys: Collection[str] | None = None
@@ -130,13 +122,15 @@ class DeploymentTracker:
         self._update_if_changed(inputs, update)
 
     def record_expiries(
-        self, expiries: Mapping[str, frozenset[KeyExpiry]], top_level_keys: Collection[str] | None = None
+        self, expiries: Mapping[str, frozenset[ExpiryForecast]], top_level_keys: Collection[str] | None = None
     ) -> None:
-        """Store when the rules expire, by node ID. If ``top_level_keys`` is given, other keys are unchanged (S8)."""
+        """Store the expiry forecasts by node ID. If ``top_level_keys`` is given, other keys are unchanged (S8)."""
 
         def update(node_id: str, node: TrackedNode) -> TrackedNode:
             kept = (
-                entry for entry in node.expiries if top_level_keys is not None and entry.key[0] not in top_level_keys
+                entry
+                for entry in node.expiries
+                if top_level_keys is not None and entry.top_level_key not in top_level_keys
             )
             return replace(node, expiries=expiries[node_id].union(kept))
 

@@ -34,7 +34,7 @@ from configdb_sync.core.overrides.tracking.observations import (
 )
 from configdb_sync.core.overrides.tracking.pending import (
     digest_files,
-    list_expiries,
+    forecast_expiries,
     list_pending_keys,
     locate_pending_keys,
 )
@@ -191,9 +191,10 @@ class _NodeApplier:
         with self.node.optional_steps.guard(Step.COUNTS):
             stored = rendering.assume_stored(replace(rendering.data.ledger, synced=synced_digests))
             self.pending_keys = locate_pending_keys(stored, list_pending_keys(stored))
-            if self.observation is not None and not self.work.unread_sources:
-                inputs = digest_inputs(stored, (entry.key for entry in self.observation.keys))
-                self.observation = self.observation._replace(inputs=inputs)
+            if self.observation is not None:
+                keys = (entry.key for entry in self.observation.keys)
+                inputs = frozenset() if self.work.unread_sources else digest_inputs(stored, keys)
+                self.observation = self.observation._replace(inputs=inputs, expiries=forecast_expiries(stored))
 
     def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
         """Describe the overridden keys in the node's files, so that their deployment state can be tracked."""
@@ -210,8 +211,7 @@ class _NodeApplier:
         )
         # Before its first deployment, a node has no globals.yaml.
         is_new = self.node.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
-        restored_keys, expiries = select_restored_keys(keys, tracked_digests), list_expiries(rendering)
-        return NodeObservation(self.node.id, keys, is_new, restored_keys=restored_keys, expiries=expiries)
+        return NodeObservation(self.node.id, keys, is_new, restored_keys=select_restored_keys(keys, tracked_digests))
 
     def _list_edited_keys(self) -> list[KeyPath]:
         return [key for decision in self.work.decisions.values() for key in decision.node_values.values_before_edits]
