@@ -11,11 +11,12 @@ from pathlib import Path
 
 from configdb_sync.api.config import Config
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.tracking import track_replaced_files
 from configdb_sync.configdb.client import dump
 from configdb_sync.configdb.client.dump import DumpEntry, LoadResult
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
-from configdb_sync.operations.backup.dump_load import strip_rendered_blocks
+from configdb_sync.operations.backup.dump_load import list_replaced_files, strip_rendered_blocks
 
 
 def write_dump(
@@ -50,9 +51,14 @@ def load_dump(
     if environment_id is not None:
         manifest = dump.renumber_manifest(manifest, environment_id)
     with session.open_client(comment=reason) as client:
-        if overwrite and client.get_environment(manifest.env) is not None:
-            storage = OverrideStorage.open(client, manifest.env)
-            inventory = session.load_inventory(client, manifest.env)
-            storage.check_formats([(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels])
-            dump_entries = chain(strip_rendered_blocks(storage, inventory, dump_entries), dump_entries)
-        return manifest.env, dump.EnvironmentImport(client, manifest).load(dump_entries, replace=overwrite)
+        importer = dump.EnvironmentImport(client, manifest)
+        if not overwrite or client.get_environment(manifest.env) is None:
+            return manifest.env, importer.load(dump_entries, replace=overwrite)
+        storage = OverrideStorage.open(client, manifest.env)
+        inventory = session.load_inventory(client, manifest.env)
+        storage.check_formats([(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels])
+        dump_entries = chain(strip_rendered_blocks(storage, inventory, dump_entries), dump_entries)
+        try:
+            return manifest.env, importer.load(dump_entries, replace=True)
+        finally:
+            track_replaced_files(session, manifest.env, list_replaced_files(inventory, importer.written_addresses))

@@ -97,6 +97,13 @@ def track_changes(
                 store_status(session, tracker.database, storage.environment_id)
 
 
+def track_replaced_files(session: Session, environment_id: int, files: Collection[tuple[str | None, str]]) -> None:
+    """Record that a dump has replaced the data of these ``(node ID, data source)`` (S8). A failure is only logged."""
+    with OptionalSteps().attempt(Step.STATUS), closing(session.open_database()) as database:
+        record_edited_values(FindingStore(database, session.clock), environment_id, files)
+        store_status(session, database, environment_id)
+
+
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:
     """Determine from Nailgun's task history which overridden keys are deployed, and store the result.
 

@@ -142,11 +142,12 @@ class EnvironmentExport:
 
 
 class EnvironmentImport:
-    """Writes a dumped environment to a server."""
+    """Writes a dumped environment to a server. ``written_addresses`` lists the documents changed so far."""
 
     def __init__(self, client: ConfigDBClient, manifest: Manifest) -> None:
         self._client = client
         self._manifest = manifest
+        self.written_addresses: set[DocumentAddress] = set()
 
     def load(self, documents: Iterable[DumpEntry], *, replace: bool) -> LoadResult:
         """Write the documents to ConfigDB, creating the environment, components and data sources if necessary.
@@ -187,6 +188,7 @@ class EnvironmentImport:
             return False
         put_document = self._client.put_values if kind == VALUES else self._client.put_overrides
         put_document(address.env, address.levels, address.definition, document)
+        self.written_addresses.add(address)
         return True
 
     def _check_levels_match(self, environment: StoredEnvironment) -> None:

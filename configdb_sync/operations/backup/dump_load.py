@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.configdb.client.dump import DumpEntry
+from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.storage import OverrideStorage
 
@@ -48,3 +49,13 @@ def strip_rendered_blocks(
                     key: block for key, block in blocks.items() if not ledger.is_rendered(data_source, key, block)
                 }
             yield DumpEntry(levels, data_source, client.get_values(environment_id, levels, definition_id), overrides)
+
+
+def list_replaced_files(inventory: Inventory, addresses: Iterable[DocumentAddress]) -> set[tuple[str | None, str]]:
+    """Return the ``(node ID, data source)`` of each replaced document. The ID is None at any other level (S8)."""
+    ids_by_level = {node.levels[-1:]: node.id for node in inventory.nodes}
+    return {
+        (ids_by_level.get(address.levels[-1:]), address.data_source)
+        for address in addresses
+        if address.data_source != BOOKKEEPING_DATA_SOURCE
+    }

@@ -114,6 +114,8 @@ def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -
         return is_file_synced or (not node.problems and options.stage is not Stage.PRE)
     if options.node_changes is ChangeHandling.KEEP:  # In this mode, a sync only writes overrides.
         return finding.kind is FindingKind.PENDING and is_file_synced and not node.pending_keys
+    if finding.is_pending_without_keys and not node.problems and options.stage is not Stage.PRE:
+        return True  # If the sync did not examine the file, the node neither has nor needs it.
     return finding.kind in FILE_KINDS and is_file_synced
 
 
@@ -163,7 +165,7 @@ def _record_skipped_nodes(
     save_unchecked_ids(store.database, environment_id, skipped_ids, {node.node for node in nodes} - skipped_ids)
 
 
-def record_edited_values(store: FindingStore, environment_id: int, files: Iterable[tuple[str, str]]) -> None:
+def record_edited_values(store: FindingStore, environment_id: int, files: Iterable[tuple[str | None, str]]) -> None:
     """Open a ``pending`` finding for each ``(node ID, data source)`` whose values were edited in ConfigDB (S8)."""
     findings = [Finding(environment_id, FindingKind.PENDING, "differs from ConfigDB", *file, count=0) for file in files]
     store.save(environment_id, findings, lambda _: False)

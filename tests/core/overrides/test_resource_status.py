@@ -280,3 +280,26 @@ def test_restored_backup_keeps_waiting_changes_and_says_that_the_nodes_are_unche
     assert statuses["globals"] == ("ACTIVE", "nodes 1, 2: could not be checked")
     cloud.cli("watch")
     assert read_statuses(cloud) == IN_SYNC | {"astute": WAITING}
+
+
+def test_dump_that_replaces_data_is_build_until_the_files_are_compared(cloud: Cloud) -> None:
+    directory = cloud.root.with_name("dump")
+    assert cloud.cli("admin", "dump", directory).code == 0
+    assert cloud.cli("admin", "load", directory, "--replace").code == 0
+    assert read_statuses(cloud) == IN_SYNC
+    cloud.env.overrides.set("workers", 4, node=2)
+    cloud.sync()
+    assert cloud.cli("admin", "load", directory, "--replace").code == 0
+    assert {name: status for name, (status, _) in read_statuses(cloud).items()} == {
+        "astute": "BUILD",
+        "globals": "ACTIVE",
+    }
+    cloud.sync()
+    assert read_statuses(cloud) == IN_SYNC
+
+
+def test_sync_ends_build_for_a_file_that_is_no_longer_needed(cloud: Cloud) -> None:
+    cloud.cli("config", "set", "-r", "override/node", "--key", "new", "--new-key", "--type", "int", "-v", 9)
+    assert cloud.cli("history", "undo", "last").code == 0
+    cloud.sync()
+    assert read_statuses(cloud) == IN_SYNC
