@@ -11,12 +11,12 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError
-from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.services import peers
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.publisher import publish_all_statuses
 from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
 from configdb_sync.tenants.outbox_worker import (
     Outbox,
@@ -286,9 +286,7 @@ class Tenants:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
 
     def _update_statuses(self, registry: Registry) -> None:
-        """Bring the stored statuses up to date, because a sync that died could not do that (S8)."""
-        for environment_id in RunStore(registry.database, self._session.clock).list_environments():
-            update_status(self._session, environment_id)
+        publish_all_statuses(StatusHistory(registry.database, self._session.clock))
 
     def _build_change_info(self) -> ChangeInfo:
         return build_change_info(self._session.clock, self._session.author, _ORIGIN)

@@ -17,6 +17,7 @@ from configdb_sync.infrastructure.web.errors import http_error, quote_value
 from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag
 from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, report_warnings
 from configdb_sync.operations.status.gauges import render_gauges
+from configdb_sync.operations.status.publisher import publish_all_statuses
 from configdb_sync.tenant_service import move_xml, representations
 from configdb_sync.tenant_service.messages import (
     encode_body,
@@ -67,9 +68,11 @@ def refresh_status(request: Request[Any], fields: str | None = None) -> bool:
 
 
 def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
-    """Return the requested page of tenants."""
+    """Return the requested page of tenants. A request for the first page updates the statuses for all pages (S8)."""
     limit = request.context.limits.select_page_size(request.query.limit)
     recoverable = request.query.recoverable == "true"
+    if request.context.drivers and request.context.history and request.query.marker is None:
+        publish_all_statuses(request.context.history)
     page = request.context.registry.list_tenants(request.query.marker, limit, recoverable=recoverable)
     return representations.build_tenant_page(page, limit, recoverable=recoverable)
 

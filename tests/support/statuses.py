@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from functools import partial
 from typing import Any
 
@@ -21,6 +22,7 @@ from configdb_sync.operations.status.queries import read_owners
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.policy import TenantTokenAccess
+from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DriverServices, load_drivers
@@ -38,17 +40,9 @@ def assert_status_was_pushed(session: Session, environment_id: int) -> None:
     assert {name: (owner.resource.status, owner.resource.details) for name, owner in owners.items()} == decision.sources
 
 
-def assert_all_views_agree(session: Session, environment_id: int) -> dict[str, tuple[str, str]]:
-    """Compare the command, the page, the metrics and both tenant endpoints.
-
-    Return the status and details of each used data source, as its tenant reads them.
-    """
-    with closing(session.open_database()) as database:
-        first_read = decide_statuses(session, StatusHistory(database, session.clock), environment_id)
-    summaries = [entry for entry in export_status(session, None).summaries if entry.environment == environment_id]
-    if not summaries:
-        return {}
-    (command,) = summaries
+@contextmanager
+def open_endpoints(session: Session) -> Iterator[tuple[Client, Client, Registry]]:
+    """Yield clients for the tenant service's admin and public endpoints, and its registry."""
     with closing(session.open_registry()) as registry, session.open_client() as client:
         clock, history = session.clock, StatusHistory(registry.database, session.clock, session.settings.levels)
         services = DriverServices(registry.database, lambda: client, clock, partial(decide_statuses, session, history))
@@ -59,7 +53,25 @@ def assert_all_views_agree(session: Session, environment_id: int) -> dict[str, t
         context = ServiceContext(registry, drivers=chain, documents=documents, history=history, clock=clock)
         admin = Client(TenantsApplication(context, OpenAccess("admin"), policy))
         public = Client(TenantsApplication(context, TenantTokenAccess(_KEY, registry), policy, public=True))
+        yield admin, public, registry
+    assert not failures
 
+
+def assert_all_views_agree(
+    session: Session, environment_id: int, *, was_killed: bool = False
+) -> dict[str, tuple[str, str]]:
+    """Compare the command, the page, the metrics and both tenant endpoints.
+
+    Return the status and details of each used data source, as its tenant reads them. The status must be the same
+    before the command has run, unless an override change ``was_killed`` before it could record its effect.
+    """
+    with closing(session.open_database()) as database:
+        first_read = decide_statuses(session, StatusHistory(database, session.clock), environment_id)
+    summaries = [entry for entry in export_status(session, None).summaries if entry.environment == environment_id]
+    if not summaries:
+        return {}
+    (command,) = summaries
+    with open_endpoints(session) as (admin, public, registry):
         sources: dict[str, tuple[str, str]] = {}
         for share in command.tenants:
             token = derive_token(_KEY, registry.get_tenant(share.tenant))
@@ -69,9 +81,8 @@ def assert_all_views_agree(session: Session, environment_id: int) -> dict[str, t
             sources |= {item["name"]: (item["status"], item["status_details"] or "") for item in part["resources"]}
         pages = {entry["environment"]: entry for entry in _get(admin, "/environments").json["environments"]}
         matrix, metrics = _get(admin, command.links.matrix).json, _get(admin, "/metrics").text
-    assert not failures
     for name, (status, details) in sources.items():
-        assert format_status(first_read[name][0]) == status, (
+        assert was_killed or format_status(first_read[name][0]) == status, (
             f"before the command, {name} was {first_read[name]}: {details}"
         )
     page = pages[environment_id]

@@ -3,13 +3,14 @@
 Every view shows the stored status. An operation that learns something pushes the new status with ``publish_status``.
 The ``sync`` driver pulls it with ``read_decision``, which also covers a process that died before it could push.
 
-Only the state database is used. Both functions raise ``StateError`` if it is unavailable.
+Only the state database is used. The functions raise ``StateError`` if it is unavailable.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
@@ -71,6 +72,16 @@ def publish_status(history: StatusHistory, environment_id: int) -> None:
             return
         change = build_change_info(history.clock, "status drivers", "run")
         registry.set_status(change, environment_id, updates, decision.run_id, decided_names=updates)
+
+
+def publish_all_statuses(history: StatusHistory) -> None:
+    """Update all synced environments, because nobody pushes the status when a rule expires or a sync dies.
+
+    If a status cannot be stored, the failure is logged and the old status remains.
+    """
+    for environment_id in history.runs.list_environments():
+        with OptionalSteps().attempt(Step.STATUS):
+            publish_status(history, environment_id)
 
 
 def _is_outdated(resource: Resource, update: StatusUpdate, run_id: str | None) -> bool:

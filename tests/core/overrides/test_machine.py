@@ -99,6 +99,7 @@ class OverridesMachine(RuleBasedStateMachine):
 
     def __init__(self, parent: Path) -> None:
         super().__init__()
+        self.was_killed = False
         self.directory = Path(tempfile.mkdtemp(dir=parent))
         self.resources = ExitStack()
         self.resources.callback(shutil.rmtree, self.directory)
@@ -138,7 +139,8 @@ class OverridesMachine(RuleBasedStateMachine):
         now = self.cloud.clock.elapsed
         expected = {node_id: self.model.predict_files(node_id, now) for node_id in self.model.fuel}
         Outputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
-        assert_all_views_agree(self.cloud.env.session, self.cloud.environment_id)
+        assert_all_views_agree(self.cloud.env.session, self.cloud.environment_id, was_killed=self.was_killed)
+        self.was_killed = False
 
     # Operators
 
@@ -516,6 +518,7 @@ class OverridesMachine(RuleBasedStateMachine):
     def change_rules(self, command: Callable[[], object], rules: list[Rule], kill_after: int | None) -> None:
         """Run a command, and give the model the new ``rules`` unless the command is killed before its first write."""
         run_until_killed(command, kill_after)
+        self.was_killed = kill_after is not None
         if kill_after != 0 and sorted(rules, key=repr) != sorted(self.model.rules, key=repr):
             self.previous_rules, self.model.rules = self.model.rules, rules
 

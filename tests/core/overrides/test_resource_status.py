@@ -18,7 +18,7 @@ from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenants.status import Status
 from tests.support.cloud import Cloud
-from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed
+from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed, open_endpoints
 from tests.tenants.support import create_change_info
 
 pytestmark = pytest.mark.slow
@@ -193,6 +193,14 @@ def test_expiry_is_build_only_if_a_file_must_change(cloud: Cloud, commands: str,
     cloud.clock.sleep(7200)
     status, _ = assert_all_views_agree(cloud.env.session, cloud.environment_id)["globals"]
     assert status == ("BUILD" if value and "sync" in commands else "ACTIVE")
+
+
+def test_list_of_tenants_shows_an_expiry(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2, duration="1h")
+    cloud.sync()
+    cloud.clock.sleep(7200)
+    with open_endpoints(cloud.env.session) as (admin, _, _):
+        assert [tenant["status"] for tenant in admin.get("/v1.0").get_json()["tenants"]] == ["BUILD", "ACTIVE"]
 
 
 def test_waiting_change_can_be_moved_and_takes_its_details_along(cloud: Cloud) -> None:
