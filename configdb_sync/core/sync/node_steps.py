@@ -46,7 +46,7 @@ def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWo
     if isinstance(snapshot, SkippedNode):
         log_step(snapshot.node_id, "skipped", snapshot.reason)
         plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
-        return NodeWork(replace(plan, is_silent=snapshot.is_silent))
+        return NodeWork(replace(plan, is_silent=snapshot.is_silent, is_undeployed=snapshot.is_undeployed))
     try:
         node = open_node(context, snapshot)
         return NodeWork(node) if isinstance(node, NodePlan) else _plan_documents(node)

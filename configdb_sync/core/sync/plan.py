@@ -98,6 +98,7 @@ class NodePlan:
         problems: The errors that prevent the node or some of its documents from being synced.
         is_skipped: Whether the node was skipped. The reason is in ``notes``.
         is_silent: Whether the node was skipped because it did not respond.
+        is_undeployed: Whether the node was skipped because it is new or was reset, and so has no Hiera files.
         inventory_node: The node's names and roles, if they are known.
         failed_override_files: The paths of files that failed during planning. Only files that contain or may need an
             override are listed.
@@ -116,6 +117,7 @@ class NodePlan:
     warnings: tuple[OverrideWarning, ...] = ()
     is_skipped: bool = False
     is_silent: bool = False
+    is_undeployed: bool = False
     inventory_node: Node | None = None
     failed_override_files: tuple[str, ...] = ()
     doubtful_secret_files: tuple[str, ...] = ()

@@ -109,11 +109,15 @@ class NodeSnapshot:
 
 @dataclass(frozen=True)
 class SkippedNode(NodeSnapshot):
-    """A node that the sync skips without an error. ``reason`` is the explanation that is shown to the user."""
+    """A node that the sync skips without an error. ``reason`` is the explanation that is shown to the user.
+
+    ``is_undeployed`` is true if the node has no Hiera files, because it is new or was reset.
+    """
 
     reason: str
     fqdn: str | None
     is_silent: bool = False
+    is_undeployed: bool = False
 
 
 # The values of ``Nodes.location``. They are stored with each run.

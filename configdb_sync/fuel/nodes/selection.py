@@ -12,7 +12,7 @@ from functools import cached_property
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import NodeError, NotDeployedError
-from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, NailgunNodeList, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, UNDEPLOYED_STATUSES, NailgunNodeList, get_skip_reason
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
 
 
@@ -84,7 +84,8 @@ class SelectedNodes:
         """Return a ``SkippedNode`` if the node cannot be synced now or cannot be reached, and None otherwise."""
         node = self.node_list.by_id.get(node_id) if self.node_list else None
         if node is not None and (reason := get_skip_reason(node)):
-            return SkippedNode(node_id, {}, {}, f"Nailgun reports that {reason} (status {node.status})", node.fqdn)
+            text = f"Nailgun reports that {reason} (status {node.status})"
+            return SkippedNode(node_id, {}, {}, text, node.fqdn, is_undeployed=node.status in UNDEPLOYED_STATUSES)
         if node_id in self._reachable_ids:
             return None
         if node is None:
@@ -99,7 +100,7 @@ class SelectedNodes:
         node = self.node_list.by_id.get(node_id) if self.node_list else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
         if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
-            return SkippedNode(node_id, {}, {}, "the node has not been deployed yet", fqdn)
+            return SkippedNode(node_id, {}, {}, "the node has not been deployed yet", fqdn, is_undeployed=True)
         return outcome
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:

@@ -85,7 +85,10 @@ def record_sync(run: Run, report: Report) -> None:
     store = FindingStore(run.database, run.clock)
     record_removed_nodes(store, environment_id, report.removed_ids)
     if can_evaluate_nodes(run):
-        _record_skipped_nodes(store, environment_id, [node.plan for node in report.nodes], report.missing_ids)
+        plans = [node.plan for node in report.nodes]
+        _record_skipped_nodes(store, environment_id, plans, report.missing_ids)
+        for last_run in RunStore(run.database, run.clock).list_recent(environment_id, 1):
+            _clear_sync_failures(store, last_run, (plan for plan in plans if plan.is_skipped))
     if synced_ids:
         record_existence(store, environment_id)
     unsafe_digest = None if options.is_narrowed else report.unsafe_digest
@@ -145,13 +148,20 @@ def record_check(
 def record_checked_nodes(store: FindingStore, plan: Plan, last_run: StoredRun | None) -> None:
     """Record the nodes that a watch cycle skipped, and clear the sync failures that its plan shows to be over (S8)."""
     _record_skipped_nodes(store, plan.environment, plan.nodes, plan.missing_ids)
-    nodes = {node.node: node for node in plan.nodes if not node.is_skipped and not is_unreadable(node)}
     if last_run is not None:
+        _clear_sync_failures(store, last_run, plan.nodes)
+
+
+def _clear_sync_failures(store: FindingStore, last_run: StoredRun, plans: Iterable[NodePlan]) -> None:
+    if nodes := {node.node: node for node in plans if not node.is_silent and not is_unreadable(node)}:
         clear_failures(store.database, last_run, nodes, lambda node_id, problem: _is_over(problem, nodes[node_id]))
 
 
 def _is_over(problem: Problem, node: NodePlan) -> bool:
-    """Return whether a new plan for a readable node shows that a sync's problem no longer exists."""
+    """Return whether a new plan for a readable or skipped node shows that a problem no longer exists."""
+    if node.is_skipped:
+        # An offline node is not expected to respond, but only a reset gets rid of its broken files.
+        return node.is_undeployed or not problem.concerns_file
     if any(error.data_source == problem.data_source for error in node.problems):
         return False
     # A plan cannot show that a write would succeed, only that it is no longer needed.
@@ -161,6 +171,10 @@ def _is_over(problem: Problem, node: NodePlan) -> bool:
 def _record_skipped_nodes(
     store: FindingStore, environment_id: int, nodes: Collection[NodePlan], missing_ids: Collection[str]
 ) -> None:
+    """Record the nodes that could not be checked, and resolve the findings about files that a reset has erased."""
+    if undeployed_ids := {node.node for node in nodes if node.is_undeployed}:
+        kinds = {FindingKind.NODE_FAILED, *DIFFERING_FILE_KINDS}
+        store.resolve(environment_id, lambda finding: finding.node in undeployed_ids and finding.kind in kinds)
     skipped_ids = {*missing_ids, *(node.node for node in nodes if node.is_skipped)}
     save_unchecked_ids(store.database, environment_id, skipped_ids, {node.node for node in nodes} - skipped_ids)
 
@@ -335,7 +349,6 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:
             return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
-        # An offline node is not expected to respond, but going offline does not repair its files.
         if finding.kind is FindingKind.NODE_FAILED and Problem(finding.data_source, finding.text).concerns_file:
             return finding.node not in unread_node_ids
         return True

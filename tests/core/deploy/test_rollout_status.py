@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from unittest import mock
+
 import pytest
 
+from configdb_sync.errors import NodeError
+from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.controllers import set_online
 from tests.support.statuses import assert_all_views_agree, assert_status_was_pushed
@@ -45,13 +50,35 @@ def test_failed_rollout_is_an_error_of_its_data_source_until_it_is_repaired(fuel
 
 @pytest.mark.parametrize("finder", ["watch", "sync"])
 @pytest.mark.parametrize("source", ["astute", "globals"])
-def test_broken_file_remains_an_error_while_its_node_is_offline(fuel: FuelCloud, source: str, finder: str) -> None:
+def test_broken_file_of_an_offline_node_is_an_error_until_the_node_is_reset(
+    fuel: FuelCloud, source: str, finder: str
+) -> None:
     fuel.cloud.path(2, source).write_text("workers: [")
     fuel.cloud.cli(finder)
     set_online(fuel, 2, is_online=False)
     for command in ("watch", "sync"):
         fuel.cloud.cli(command)
         assert "could not be checked" in dict(list_remarks(fuel))["ERROR"]
+
+    next(node for node in fuel.engine.get_nodes() if node["id"] == 2)["status"] = "discover"
+    fuel.cloud.cli(finder)
+    assert set(list_remarks(fuel)) == {("ACTIVE", "node 2: could not be checked")}
+
+
+@pytest.mark.parametrize("command", ["watch", "sync"])
+def test_unreachable_node_is_an_error_until_fuel_knows_that_it_is_offline(fuel: FuelCloud, command: str) -> None:
+    read = DirectoryNodes.read
+
+    def read_or_fail(nodes: DirectoryNodes, node_ids: list[str]) -> Iterator[object]:
+        for node_id in node_ids:
+            yield from [NodeError("the node did not respond", node="2")] if node_id == "2" else read(nodes, [node_id])
+
+    with mock.patch.object(DirectoryNodes, "read", read_or_fail):
+        fuel.cloud.cli(command)
+    assert "ERROR" in dict(list_remarks(fuel))
+    set_online(fuel, 2, is_online=False)
+    fuel.cloud.cli(command)
+    assert set(list_remarks(fuel)) == {("ACTIVE", "node 2: could not be checked")}
 
 
 def test_details_mention_a_check_that_was_skipped_during_a_deployment(fuel: FuelCloud) -> None:
