@@ -179,10 +179,8 @@ def _select_sources(
 
 def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
     """Return the worst status of the reasons, and details that list them, worst first."""
-    if not is_synced and all(reason.status is Status.ACTIVE for reason in reasons):
-        return None, None
     if not reasons:
-        return Status.ACTIVE, None
+        return Status.ACTIVE if is_synced else None, None
     ordered = sorted(reasons, key=lambda reason: -rank_status(reason.status))
     node_ids_by_text: dict[str, set[str]] = defaultdict(set)
     for reason in ordered:
@@ -191,7 +189,9 @@ def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
         f"{format_node_ids(sorted(node_ids, key=natural_sort_key))}: {text}" if node_ids else text
         for text, node_ids in node_ids_by_text.items()
     ]
-    return ordered[0].status, join_details(texts)
+    # A file that no longer exists cannot be ACTIVE, but its removal may still wait for a deployment.
+    is_unused = not is_synced and ordered[0].status is Status.ACTIVE
+    return None if is_unused else ordered[0].status, join_details(texts)
 
 
 def _iter_reasons(

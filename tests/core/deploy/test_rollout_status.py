@@ -89,3 +89,11 @@ def test_details_mention_a_check_that_was_skipped_during_a_deployment(fuel: Fuel
     node["status"] = "ready"
     fuel.cloud.cli("watch")
     assert list_remarks(fuel) == []
+
+
+def test_details_mention_an_undeployed_removal_of_the_last_file(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 4, node=2)
+    fuel.deploy()
+    fuel.env.overrides.unset(format_option_key(NEW_OPTION), node=2)
+    fuel.cloud.sync()
+    assert "synced but not deployed" in fuel.cloud.cli("tenant", "show", "admin").out
