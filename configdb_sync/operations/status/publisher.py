@@ -41,7 +41,9 @@ def read_decision(history: StatusHistory, environment_id: int) -> Decision:
 
     def decide() -> Decision:
         removed_ids = RemovedNodeStore(database, environment_id).load()
-        nodes = {node_id: node for node_id, node in tracker.load().items() if node_id not in removed_ids}
+        nodes = {
+            node_id: node for node_id, node in tracker.load(with_inputs=False).items() if node_id not in removed_ids
+        }
         has_failed_nodes = bool(matrix.latest_run and history.runs.count_failed_nodes([matrix.latest_run.id]))
         return decide_status(
             Evidence(matrix, owned_sources, findings, nodes, unchecked_ids, checked_at, has_failed_nodes), now

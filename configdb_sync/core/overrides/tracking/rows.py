@@ -10,15 +10,17 @@ from __future__ import annotations
 import logging
 from collections import Counter
 from collections.abc import Mapping
+from functools import lru_cache
+from typing import Any
 
 import msgspec
-from msgspec.structs import replace
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.core.overrides.tracking.states import Deployments, DeploymentState, KeyCheck, TrackedNode
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyCheck, TrackedNode
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedRow
 
 _LOG = logging.getLogger(__name__)
+_FIELD_TYPES = {field.name: field.type for field in msgspec.structs.fields(TrackedNode)}
 
 
 def encode_node(node: TrackedNode) -> TrackedRow | None:
@@ -41,30 +43,30 @@ def encode_node(node: TrackedNode) -> TrackedRow | None:
     )
 
 
-def decode_node(bodies: Mapping[str, bytes], node_id: str) -> TrackedNode | None:
-    """Decode one node, or return None if its row is missing or damaged. ``decode_nodes`` uses less memory per node."""
+def decode_node(bodies: Mapping[str, bytes], node_id: str, *, with_inputs: bool = True) -> TrackedNode | None:
+    """Decode one node, or return None if its row is missing or damaged.
+
+    A caller that neither uses ``inputs`` nor stores the node can save most of the time with ``with_inputs=False``.
+    """
     if node_id not in bodies:
         return None
     try:
-        return msgspec.json.decode(bodies[node_id], type=TrackedNode)
+        texts = msgspec.json.decode(bodies[node_id], type=dict[str, msgspec.Raw])
+        names = (name for name in _FIELD_TYPES if name in texts and (with_inputs or name != "inputs"))
+        return TrackedNode(**{name: _decode_field(name, bytes(texts[name])) for name in names})
     except (msgspec.DecodeError, UnicodeDecodeError):
         _LOG.info("the tracked keys of node %s are damaged", node_id)
         return None
 
 
-def decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
-    """Decode all nodes by ID, skipping damaged rows. Equal entries are interned to save memory."""
-    nodes = {}
-    for node_id in bodies:
-        if node := decode_node(bodies, node_id):
-            # Intern individual entries rather than whole sets, because one node-specific value makes every set unique.
-            keys, inputs = tuple(map(intern_value, node.keys)), frozenset(map(intern_value, node.inputs))
-            check, expiries = intern_value(node.check), intern_value(node.expiries)
-            nodes[node_id] = replace(node, keys=keys, check=check, inputs=inputs, expiries=expiries)
-    return nodes
+@lru_cache(maxsize=64)
+def _decode_field(name: str, text: bytes) -> Any:
+    """Decode a field of ``TrackedNode``. Most nodes have the same overrides, and so can share the result."""
+    value = msgspec.json.decode(text, type=_FIELD_TYPES[name])
+    # Also share the individual entries, because one node-specific value makes a whole collection unique.
+    return type(value)(map(intern_value, value)) if isinstance(value, tuple | frozenset) else value
 
 
-def decode_keys(bodies: Mapping[str, bytes]) -> Deployments:
-    """Return the tracked keys by node ID, omitting nodes without keys. This is faster than ``decode_nodes``."""
-    nodes = ((node_id, decode_node(bodies, node_id)) for node_id in bodies)
-    return {node_id: tuple(map(intern_value, node.keys)) for node_id, node in nodes if node and node.keys}
+def decode_nodes(bodies: Mapping[str, bytes], *, with_inputs: bool = True) -> dict[str, TrackedNode]:
+    """Decode all nodes by ID, skipping damaged rows. See ``decode_node``."""
+    return {node_id: node for node_id in bodies if (node := decode_node(bodies, node_id, with_inputs=with_inputs))}

@@ -20,7 +20,7 @@ from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
-from configdb_sync.core.overrides.tracking.rows import decode_keys, decode_node, decode_nodes, encode_node
+from configdb_sync.core.overrides.tracking.rows import decode_node, decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import (
     Deployments,
     DeploymentState,
@@ -64,13 +64,13 @@ class DeploymentTracker:
         """The database store for the environment's tracked nodes."""
         return TrackedNodeStore(self.database, self.environment_id)
 
-    def load(self) -> dict[str, TrackedNode]:
+    def load(self, *, with_inputs: bool = True) -> dict[str, TrackedNode]:
         """Return the nodes by ID, as of the last refresh. Damaged rows are skipped, and the next sync replaces them."""
-        return decode_nodes(self.store.load())
+        return decode_nodes(self.store.load(), with_inputs=with_inputs)
 
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
-        return decode_keys(self.store.load())
+        return {node_id: node.keys for node_id, node in self.load(with_inputs=False).items() if node.keys}
 
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
         """Return whether the stored key states still match ConfigDB.
