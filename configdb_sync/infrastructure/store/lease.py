@@ -100,7 +100,8 @@ class Lease:
     def check(self) -> None:
         """Raise ``BusyError`` if the lease may have been lost, in which case no new work must be started.
 
-        If the background renewal is late, this method renews the lease. Do not call it inside a write transaction.
+        If the background renewal is late, this method tries to renew the lease until the lease expires. Do not call it
+        inside a write transaction.
         """
         reason, hint = "the lock could not be renewed in time", "check that the database is reachable, and try again"
         deadline = self._renewed_at + LEASE_SECONDS
@@ -111,7 +112,7 @@ class Lease:
                 self.renew()
             except ConfigDBSyncError as error:
                 reason, hint = error.message, error.hint or hint
-                break
+                self.clock.sleep(_LEASE_POLL_SECONDS)
         raise BusyError(f"this run lost its lock on {self.name}, because {reason}", hint=hint)
 
     def acquire(self, wait: float) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
@@ -10,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.errors import BusyError, StateError
@@ -163,6 +164,24 @@ def test_holder_that_stalls_during_a_clock_jump_starts_no_more_work(
         lease.check()
     with pytest.raises(BusyError, match="lost its lock"):
         lease.check()
+
+
+@pytest.mark.parametrize("outage_seconds", [CONFIRM_SECONDS + 3, LEASE_SECONDS - 3])
+def test_holder_waits_for_the_database_until_its_lease_expires(
+    database: Database, clock: ManualClock, outage_seconds: float
+) -> None:
+    lease, write = create_lease(database, clock, "req-1"), database.write
+    lease.acquire(wait=0)
+
+    def write_after_outage(callback: Callable[[Connection], object]) -> object:
+        if clock.elapsed < outage_seconds:
+            raise StateError("the disk is full", "free some space")
+        return write(callback)
+
+    clock.advance(CONFIRM_SECONDS)
+    with mock.patch.object(database, "write", write_after_outage):
+        lease.check()
+    assert clock.elapsed == pytest.approx(outage_seconds)
 
 
 def test_caller_that_cannot_wait_takes_over_an_abandoned_lease(
