@@ -110,8 +110,6 @@ class Site:
         certificate, key = self._authority.sign("balancer", "IP:127.0.0.1")
         certificate.write_text(certificate.read_text() + key.read_text())
         text = self._move_to_loopback(BLOCKS["haproxy"]).replace("/etc/ssl", str(self.directory))
-        # On a busy machine, a slow health check must not remove a running server.
-        text = text.replace("defaults\n", "defaults\n    timeout check 60s\n")
         ports = [self._ports[f"{BALANCER}:{port}"] for port in (CONFIGDB, ADMIN, PUBLIC)]
         self._stack.enter_context(proxies.run_haproxy(self.directory, text, ports))
 
