@@ -233,7 +233,9 @@ def _explain_problem(
         return
     # A node is identified by its base files, so a failure of the whole node may quote one of them.
     base_sources = node_sources.intersection(BASE_SOURCES, owned_sources)
-    quoted_sources = {source for source in base_sources if f"{source}.yaml" in problem.message} or base_sources
+    named_sources = {source for source in base_sources if f"{source}.yaml" in problem.message}
+    # A message that names both of Fuel 10's base files may quote either, and they may have different owners.
+    quoted_sources = set() if len(named_sources) > 1 else named_sources or base_sources
     if quoted_sources:
         yield Reason(Status.ERROR, problem.message, node_id, quoted_sources)
     if node_sources != quoted_sources or not quoted_sources:

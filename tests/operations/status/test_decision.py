@@ -48,6 +48,12 @@ def test_failure_of_a_whole_node_is_quoted_only_for_the_file_that_it_names(node_
     }
 
 
+def test_failure_that_names_both_base_files_is_not_quoted() -> None:
+    matrix = build_synced_matrix(Problem(None, "file node.yaml and cluster.yaml: the node's files have uid private"))
+    sources = decide_status(Evidence(matrix, SOURCES), NOW).sources
+    assert sources["node"] == sources["cluster"] == (Status.ERROR, "node 1: cannot be synced")
+
+
 def test_failure_of_a_file_without_an_owner_is_not_lost() -> None:
     sources = decide_status(Evidence(build_synced_matrix(Problem("plugins/new", "broken")), SOURCES), NOW).sources
     assert sources["node"] == (Status.ERROR, "node 1: broken")
