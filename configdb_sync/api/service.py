@@ -23,7 +23,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets
+from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
 from configdb_sync.core.overrides.raw_edits import select_raw_blocks
 from configdb_sync.core.overrides.results import OverrideStatus
@@ -188,7 +188,7 @@ class ServiceApi:
                 inventory = self.load_inventory(environment_id)
                 level_paths = [*(node.levels for node in inventory.nodes), *inventory.vacant_levels]
                 storage = OverrideStorage.open(self.get_client(), environment_id)
-                plugin_scan = PluginScan()
+                plugin_scan = PluginScan(read_plugin_blocks(storage.read_bookkeeping()))
 
                 def scan_documents() -> Iterator[Document]:
                     # Both scans share one pass, so that the documents are neither fetched twice nor kept in memory.

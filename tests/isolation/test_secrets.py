@@ -135,6 +135,20 @@ def test_copies_are_masked_for_a_tenant_that_does_not_own_the_settings(cli: Comm
             assert read(services, NODE_URL.replace("astute", name)).json["effective"] == {"copy": MASK}
 
 
+@pytest.mark.slow
+def test_overrides_of_a_disabled_plugin_remain_masked(cli: CommandLine, tmp_path: Path) -> None:
+    hiera = create_node_tree(tmp_path / "nodes", "2", 1, override__common="array: {replica: CANARY}")
+    without_plugin = (hiera / "astute.yaml").read_text()
+    (hiera / "astute.yaml").write_text(f"{without_plugin}array: {PLUGIN}")
+    assert cli("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue").code == 0
+    assert cli("override", "set", "array.api=CANARY rule", "--all", "--sync").code == 0
+    (hiera / "astute.yaml").write_text(without_plugin)
+    assert cli("sync").code == 0
+    with open_services(cli.state, CALLERS) as services:
+        document = read(services, NODE_URL.replace("astute", "override/common")).json["effective"]
+    assert document == {"array": {"replica": MASK, "api": MASK}}
+
+
 def test_mask_cannot_be_stored_as_a_value(services: Services) -> None:
     assert contains_mask(read(services).json["effective"]["nova"])
 

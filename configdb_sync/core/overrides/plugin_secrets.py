@@ -7,14 +7,17 @@ are therefore masked because of their location:
 - Text in the Hiera files that plugins write, except for addresses and text that Fuel's own data also contains. These
   files may hold encoded or outdated copies of a setting, which a comparison with the settings would not find.
 
-Anywhere else, only recognizable copies are masked. This module performs no I/O.
+Anywhere else, only recognizable copies are masked.
+
+Fuel omits the block of a disabled plugin, but overrides of its settings remain. A sync therefore stores the blocks'
+names in the ``bookkeeping`` data source. This module performs no I/O.
 """
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from urllib.parse import quote
 
@@ -26,6 +29,7 @@ from configdb_sync.configdb.client.model import VALUES
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 
+_BLOCKS_KEY = "plugin_blocks"
 _PUBLIC_METADATA = frozenset(("metadata", name) for name in ("class", "group", "label", "plugin_version"))
 _FUEL_INTERFACE_FIELDS = frozenset({"bus_info", "dpdk_driver", "driver"})
 """The text fields that Nailgun itself puts in an interface's ``vendor_specific`` mapping."""
@@ -68,11 +72,14 @@ class PluginSecrets:
 
 
 class PluginScan:
-    """Collects ``PluginSecrets`` from all documents of an environment, in one pass and in any order."""
+    """Collects ``PluginSecrets`` from all documents of an environment, in one pass and in any order.
 
-    def __init__(self) -> None:
+    ``known_blocks`` is the result of ``read_plugin_blocks``.
+    """
+
+    def __init__(self, known_blocks: Iterable[str] = ()) -> None:
         self._latest_blocks: dict[tuple[str, str, str], Json] = {}
-        self._plugin_blocks: set[str] = set()
+        self._plugin_blocks = set(known_blocks)
         self._key_names: set[str] = set()
         self._attribute_texts: set[str] = set()
         self._plugin_file_texts: set[str] = set()
@@ -113,11 +120,28 @@ class PluginScan:
         )
         # Settings often refer to a role, a network or a host. Masking these names would make Fuel's data unreadable.
         fuel_data = "\0".join(fuel_texts | self._key_names)
-        values = _find_tokens(settings)
+        values = _find_tokens(settings) - fuel_texts - self._key_names
         for text in settings | _find_tokens(self._plugin_file_texts):
             if is_distinctive(text) and not _ADDRESS_OR_SMALL_NUMBER.fullmatch(text) and text not in fuel_data:
                 values |= {text, quote(text, safe="", errors="replace")}
         return PluginSecrets(frozenset(self._plugin_blocks), frozenset(values), fuel_texts)
+
+
+def find_plugin_blocks(document: Document) -> list[str]:
+    """Return the top-level keys of a document that hold other plugins' settings."""
+    return [key for key, block in document.items() if _is_plugin_block(key, block)]
+
+
+def read_plugin_blocks(bookkeeping: Document) -> frozenset[str]:
+    """Return the plugins' keys that an environment's ``bookkeeping`` document lists. Damaged items are skipped."""
+    names = bookkeeping.get(_BLOCKS_KEY)
+    return frozenset(name for name in names if isinstance(name, str)) if isinstance(names, list) else frozenset()
+
+
+def add_plugin_blocks(bookkeeping: Document, names: Collection[str]) -> dict[str, Json]:
+    """Return a copy of the ``bookkeeping`` document with ``names`` added to the plugins' keys."""
+    all_names: list[Json] = [*sorted(read_plugin_blocks(bookkeeping).union(names))]
+    return {**bookkeeping, _BLOCKS_KEY: all_names} if all_names else dict(bookkeeping)
 
 
 def _is_plugin_block(key: str, block: Json) -> bool:

@@ -114,10 +114,13 @@ class OverrideStorage:
         """Return the environment's masker, which also masks copies of the secrets that are stored at these levels."""
         if base.show_secrets:
             return base
-        bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
-        bookkeeping = {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
         documents = (document for _, _, document in self.iter_documents(level_paths))
-        return build_masker(base, bookkeeping, rule_set, documents)
+        return build_masker(base, self.read_bookkeeping(), rule_set, documents)
+
+    def read_bookkeeping(self) -> Document:
+        """Return the environment's ``bookkeeping`` document, which is empty if there is no such data source."""
+        bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
+        return {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
 
     def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[str, str, Document]]:
         """Yield ``(data source, kind, document)`` for the values and overrides at these levels and above them."""

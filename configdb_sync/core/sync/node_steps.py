@@ -11,6 +11,7 @@ from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera.layouts import NodeFacts, extract_facts
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.plugin_secrets import find_plugin_blocks
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import load_documents
@@ -73,6 +74,8 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     plan.inventory_node, role_warnings = identifier.build_node(facts, node.remote.levels, rules)
     plan.warnings += role_warnings
     plan.uses_hiera_backend = _uses_hiera_backend(facts)
+    for base_document in node.base_documents.values():
+        plan.plugin_blocks += find_plugin_blocks(base_document.values)
 
     # Determine the withheld uploads first, because rules are rendered from the values that ConfigDB will contain.
     documents |= withhold_shrunken_uploads(node, plan.inventory_node, documents)

@@ -104,6 +104,7 @@ class NodePlan:
             override are listed.
         doubtful_secret_files: The paths of files whose values in ConfigDB may include an obsolete secret.
         uses_hiera_backend: Whether Puppet on the node reads from ConfigDB instead of the files.
+        plugin_blocks: The top-level keys in the node's base files that hold other plugins' settings.
     """
 
     node: str
@@ -122,6 +123,7 @@ class NodePlan:
     failed_override_files: tuple[str, ...] = ()
     doubtful_secret_files: tuple[str, ...] = ()
     uses_hiera_backend: bool = False
+    plugin_blocks: tuple[str, ...] = ()
 
     @property
     def has_changes(self) -> bool:
@@ -151,6 +153,7 @@ class PlanBuilder:
     failed_override_files: list[str] = field(default_factory=list)
     doubtful_secret_files: list[str] = field(default_factory=list)
     uses_hiera_backend: bool = False
+    plugin_blocks: list[str] = field(default_factory=list)
 
     @classmethod
     def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:

@@ -268,8 +268,9 @@ class Run(RunInputs):
         if isinstance(progress.fatal_error, ConfigDBError | BusyError):
             return
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
+        plugin_blocks = {name for plan in plans for name in plan.plugin_blocks}
         try:
-            context.remote.index_nodes(nodes, self.options.data_sources, existing_ids)
+            context.remote.index_nodes(nodes, self.options.data_sources, existing_ids, plugin_blocks)
         except ConfigDBError as error:
             progress.stop(error)
 

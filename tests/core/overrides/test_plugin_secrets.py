@@ -62,6 +62,12 @@ def test_block_that_is_newer_than_the_scan_is_masked() -> None:
     assert PluginSecrets().extend_masker(Masker(b"key"), "astute", build_settings("word")).is_secret(["array", "field"])
 
 
+def test_setting_does_not_hide_a_name_that_looks_like_a_token() -> None:
+    fuel_data = {"cluster": {"name": "Production-DC1"}, "hosts": {"cmp01r12dc1a-7": 7}}
+    settings = build_settings(["Production-DC1", "cmp01r12dc1a-7"])
+    assert mask(astute=settings | fuel_data)["astute"] == build_settings([MASK, MASK]) | fuel_data
+
+
 def test_own_settings_are_visible() -> None:
     document = {"configdb-sync": {"metadata": METADATA, "configdb": "embedded"}}
     assert mask(astute=document)["astute"] == document

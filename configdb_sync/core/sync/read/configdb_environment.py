@@ -35,6 +35,7 @@ from configdb_sync.configdb.client.model import (
 )
 from configdb_sync.core.inventory.nodes import Node, get_innermost_value
 from configdb_sync.core.inventory.storage import add_to_index
+from configdb_sync.core.overrides.plugin_secrets import add_plugin_blocks
 from configdb_sync.core.overrides.secrets import add_secret_fields, read_secret_fields
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.options import RunOptions
@@ -235,13 +236,21 @@ class RemoteEnvironment:
         return OverrideStorage(self._client, self._environment_id, definitions)
 
     def index_nodes(
-        self, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
+        self,
+        nodes: Collection[Node],
+        data_sources: Sequence[Json],
+        existing_ids: Collection[str] | None,
+        plugin_blocks: Collection[str] = (),
     ) -> None:
-        """Add or update nodes in the node index that ConfigDB stores for the environment.
+        """Add or update nodes in the node index that ConfigDB stores for the environment, and list their plugins.
 
-        Nothing is written if the index is already up to date. See ``add_to_index`` for the arguments.
+        Nothing is written if both are already up to date. See ``add_to_index`` and ``add_plugin_blocks`` for the
+        arguments.
         """
-        update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
+
+        def update(bookkeeping: Document) -> dict[str, Json]:
+            return add_plugin_blocks(add_to_index(bookkeeping, nodes, data_sources, existing_ids), plugin_blocks)
+
         if (
             self._bookkeeping_id is not None
             and nodes
