@@ -87,7 +87,9 @@ def assert_all_views_agree(
         )
     page = pages[environment_id]
     assert (page["status"], page["status_details"]) == (command.status, command.status_details)
-    assert command.status == max((status for status, _ in sources.values()), key=_BEST_TO_WORST.index, default=None)
+    # The matrix adds the data sources of tenants that are marked for deletion, which only operators can see.
+    statuses = [*(status for status, _ in sources.values()), *(column["status"] for column in matrix["data_sources"])]
+    assert command.status == max(statuses, key=_BEST_TO_WORST.index, default=None)
     assert command.status == _read_gauge(metrics, environment_id)
     _assert_files_agree(matrix, {name: status for name, (status, _) in sources.items()})
     return {name: update for name, update in sources.items() if update[0]}

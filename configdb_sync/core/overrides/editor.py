@@ -526,10 +526,11 @@ class OverrideEditor(OverrideView):
                         rendering = rendering.assume_stored(data.ledger)
                     except ConflictError as error:
                         conflicts.append(error.with_context(node=data.node.id))
-                    if data.node.id not in self._missing_ids:
+                    if data.node.id not in self.inventory.removed_ids:
                         with optional_steps.guard(Step.COUNTS):
+                            is_missing = data.node.id in self.inventory.missing_ids
                             changed_nodes[data.node.id] = ChangedNode.build(
-                                rendering, self._get_tracked(data.node).keys
+                                rendering, self._get_tracked(data.node).keys, is_missing=is_missing
                             )
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.is_same_version(rule_set) and not conflicts:

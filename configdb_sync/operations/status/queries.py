@@ -35,10 +35,16 @@ MAX_LISTED_CHANGES = 200
 
 @dataclass(frozen=True)
 class EnvironmentHoldings:
-    """An environment and its owners. ``holdings`` maps each tenant ID to the part that the tenant owns."""
+    """An environment and its owners.
+
+    Attributes:
+        holdings: The part that each tenant owns, by tenant ID.
+        deleted_holdings: The same for the tenants that are marked for deletion. These parts only affect ``status``.
+    """
 
     environment_id: int
     holdings: dict[str, EnvironmentHolding]
+    deleted_holdings: dict[str, EnvironmentHolding]
 
     @property
     def counts(self) -> StatusCounts:
@@ -47,8 +53,10 @@ class EnvironmentHoldings:
 
     @property
     def status(self) -> StatusUpdate:
-        """The worst status that any tenant sees for the environment, and the details that the tenants see (S1)."""
-        holdings = sorted(self.holdings.items(), key=lambda item: -rank_status(item[1].status))
+        """The worst status of any tenant's part of the environment, and the details of all parts (S1)."""
+        holdings = sorted(
+            (self.holdings | self.deleted_holdings).items(), key=lambda item: -rank_status(item[1].status)
+        )
         _, worst = holdings[0]
         if len(holdings) == 1:
             return worst.status, worst.details
@@ -88,19 +96,18 @@ def list_environments(
     id_query = sa.select(HOLDINGS.c.environment).select_from(holdings_with_tenants).where(*conditions).distinct()
     page = build_page(list(connection.scalars(id_query.order_by(HOLDINGS.c.environment).limit(limit + 1))), limit, str)
     holding_query = (
-        sa.select(TENANTS.c.id, HOLDINGS)
+        sa.select(TENANTS.c.id, TENANTS.c.deleted, HOLDINGS)
         .select_from(holdings_with_tenants)
-        .where(*conditions, HOLDINGS.c.environment.in_(page.items))
+        .where(IS_LIVE, HOLDINGS.c.environment.in_(page.items))
         .order_by(TENANTS.c.id)
     )
-    holdings_by_environment: dict[int, dict[str, EnvironmentHolding]] = defaultdict(dict)
-    for owner_id, *holding_columns in connection.execute(holding_query):
+    environments = {environment_id: EnvironmentHoldings(environment_id, {}, {}) for environment_id in page.items}
+    for owner_id, deleted_at, *holding_columns in connection.execute(holding_query):
         holding = parse_holding(holding_columns)
-        holdings_by_environment[holding.environment][owner_id] = holding
-    return Page(
-        [EnvironmentHoldings(environment_id, holdings_by_environment[environment_id]) for environment_id in page.items],
-        page.marker,
-    )
+        environment = environments[holding.environment]
+        holdings = environment.holdings if deleted_at is None else environment.deleted_holdings
+        holdings[owner_id] = holding
+    return Page(list(environments.values()), page.marker)
 
 
 def read_owners(connection: Connection, environment_id: int) -> dict[str, SourceOwner]:

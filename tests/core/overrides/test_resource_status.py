@@ -93,8 +93,8 @@ def test_failed_write_is_an_error_for_as_long_as_it_is_needed(cloud: Cloud) -> N
     assert read_statuses(cloud) == IN_SYNC
 
 
-def write_as_another_tool(cloud: Cloud) -> None:
-    cloud.put_overrides(2, "astute", {"workers": 4})
+def write_as_another_tool(cloud: Cloud, node_id: int, overrides: dict[str, Any]) -> None:
+    cloud.put_overrides(node_id, "astute", overrides)
     cloud.cli("status")
 
 
@@ -104,7 +104,7 @@ CHANGES: dict[str, Callable[[Cloud], object]] = {
     "values": lambda cloud: cloud.cli(
         "config", "set", "-r", "astute", "--level", "nodes=2", "--key", "role", "--type", "str", "-v", "x"
     ),
-    "write by another tool": write_as_another_tool,
+    "write by another tool": lambda cloud: write_as_another_tool(cloud, 2, {"workers": 4}),
 }
 
 
@@ -231,6 +231,55 @@ def test_node_that_a_sync_did_not_find_is_mentioned(cloud: Cloud) -> None:
     hidden.rename(cloud.root / "node-2")
     cloud.cli("watch")
     assert read_statuses(cloud) == IN_SYNC
+
+
+@pytest.mark.parametrize(
+    ("steps", "status"),
+    [
+        ("set leave", "BUILD"),
+        ("leave set", "BUILD"),
+        ("leave set sync", "BUILD"),
+        ("set leave unset", "ACTIVE"),
+        ("set sync leave", "ACTIVE"),
+        ("set sync leave unset", "BUILD"),
+        ("set sync leave expire", "BUILD"),
+        ("set sync leave recount expire", "BUILD"),
+    ],
+)
+def test_change_waits_for_a_node_that_a_sync_did_not_find(cloud: Cloud, steps: str, status: str) -> None:
+    directory, hidden = cloud.root / "node-2", cloud.root.with_name("hidden")
+    actions: dict[str, Callable[[], object]] = {
+        "set": lambda: cloud.env.overrides.set("workers", 4, node=2, duration="1h"),
+        "unset": lambda: cloud.env.overrides.unset("workers", node=2),
+        "expire": lambda: cloud.clock.sleep(7200),
+        "sync": cloud.sync,
+        "leave": lambda: (directory.rename(hidden), cloud.sync()),
+        "recount": lambda: write_as_another_tool(cloud, node_id=1, overrides={}),
+    }
+    for step in steps.split():
+        actions[step]()
+    statuses = assert_all_views_agree(cloud.env.session, cloud.environment_id)
+    assert (statuses["astute"][0], statuses["globals"][0]) == (status, "ACTIVE")
+    hidden.rename(directory)
+    cloud.sync()
+    assert read_statuses(cloud)["astute"][0] == "ACTIVE"
+
+
+def test_forgetting_a_node_ends_the_wait_for_it(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    (cloud.root / "node-2").rename(cloud.root.with_name("hidden"))
+    cloud.sync()
+    assert cloud.cli("node", "forget", "--delete").code == 0
+    assert read_statuses(cloud)["astute"][0] == "ACTIVE"
+
+
+def test_operator_sees_the_failure_of_a_deleted_owners_data(cloud: Cloud) -> None:
+    assert cloud.cli("tenant", "delete", "blue").code == 0
+    cloud.cli("sync")
+    with open_endpoints(cloud.env.session) as (admin, _, _):
+        (environment,) = admin.get("/environments").get_json()["environments"]
+        assert (environment["status"], "marked for deletion" in environment["status_details"]) == ("ERROR", True)
+    assert read_statuses(cloud) == {"astute": ("ACTIVE", "")}
 
 
 def test_new_node_and_new_file_are_build(cloud: Cloud) -> None:

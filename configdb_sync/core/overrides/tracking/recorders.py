@@ -54,15 +54,17 @@ class ChangedNode(NamedTuple):
         is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
             If it has not, the stored key states must be recomputed.
         expiries: The result of ``pending.forecast_expiries``.
+        is_missing: Whether the last full sync did not find the node.
     """
 
     pending: KeySources
     inputs: frozenset[InputDigest]
     is_tracked: bool
     expiries: frozenset[ExpiryForecast]
+    is_missing: bool
 
     @classmethod
-    def build(cls, rendering: Rendering, tracked: NodeKeys) -> ChangedNode:
+    def build(cls, rendering: Rendering, tracked: NodeKeys, *, is_missing: bool) -> ChangedNode:
         """Describe a node, given its stored rendering and its tracked keys."""
         pending, top_level_keys = list_pending_keys(rendering), rendering.data.keys
         synced = {
@@ -70,9 +72,11 @@ class ChangedNode(NamedTuple):
             for entry in tracked
             if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
         }
-        is_tracked = all(key in pending for key, _ in synced ^ rendering.digests.items())
+        is_tracked = is_missing or all(key in pending for key, _ in synced ^ rendering.digests.items())
         inputs = digest_inputs(rendering, (entry.key for entry in tracked))
-        return cls(locate_pending_keys(rendering, pending), inputs, is_tracked, forecast_expiries(rendering))
+        return cls(
+            locate_pending_keys(rendering, pending), inputs, is_tracked, forecast_expiries(rendering), is_missing
+        )
 
 
 @dataclass
@@ -93,7 +97,8 @@ class ChangeTracker:
         """
         was_complete, self.is_complete = self.is_complete is not False, False
         with log_tracking_errors():
-            self.tracker.record_pending({node_id: node.pending for node_id, node in nodes.items()}, keys)
+            missing_ids = {node_id for node_id, node in nodes.items() if node.is_missing}
+            self.tracker.record_pending({node_id: node.pending for node_id, node in nodes.items()}, keys, missing_ids)
             self.tracker.record_inputs({node_id: node.inputs for node_id, node in nodes.items()}, keys)
             self.tracker.record_expiries({node_id: node.expiries for node_id, node in nodes.items()}, keys)
             self.is_complete = was_complete and is_complete and all(node.is_tracked for node in nodes.values())

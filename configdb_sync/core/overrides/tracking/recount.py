@@ -72,10 +72,13 @@ def count_keys(
 def _compute_states(
     tracker: DeploymentTracker, reader: StateReader
 ) -> tuple[Sequence[KeyState], dict[str, frozenset[InputDigest]], dict[str, frozenset[ExpiryForecast]]]:
-    """Return all states, and the input digests and expiry forecasts by node ID. Unread nodes have neither."""
-    tracked, optional_steps = tracker.list_keys(), OptionalSteps()
+    """Return all states, and the input digests and expiry forecasts by node ID.
+
+    Unread nodes have neither, except that missing nodes keep their forecasts.
+    """
+    tracked, missing_ids, optional_steps = tracker.list_keys(), reader.inventory.missing_ids, OptionalSteps()
     inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
-    expiries: dict[str, frozenset[ExpiryForecast]] = dict.fromkeys(inputs, frozenset())
+    expiries: dict[str, frozenset[ExpiryForecast]] = dict.fromkeys(inputs.keys() - missing_ids, frozenset())
 
     def note_inputs(rendering: Rendering) -> None:
         node_id = rendering.data.node.id

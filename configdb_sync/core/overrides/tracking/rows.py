@@ -33,7 +33,7 @@ def encode_node(node: TrackedNode) -> TrackedRow | None:
     return TrackedRow(
         msgspec.json.encode(node, order="deterministic"),
         DeploymentCounts(
-            pending=len(node.check.pending),
+            pending=0 if node.check.is_missing else len(node.check.pending),
             synced=counts.total() - deployed,
             deployed=deployed,
             waiting=counts[DeploymentState.WAITING],

@@ -257,7 +257,8 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
         untracked: The synced keys whose sync was not recorded by this master.
         seen: The digests that the watcher found in the files, if they differ from ``Ledger.synced``. They are stored
             here because the watcher does not write to ConfigDB.
-        is_missing: The last full sync did not find the node, so its keys are excluded from the counts.
+        is_missing: The last full sync did not find the node, so its keys are excluded from the counts. Its pending keys
+            still affect the status.
         pending_sources: The files that the pending keys must be written to. Releases up to 0.1.3 did not store them.
     """
 
@@ -273,6 +274,10 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
         unaffected = {key for key in self.pending if top_level_keys is not None and key[0] not in top_level_keys}
         sources |= {(key, source) for key, source in self.pending_sources if key in unaffected}
         return replace(self, pending=pending | unaffected, untracked=self.untracked - pending, pending_sources=sources)
+
+    def mark_missing(self) -> KeyCheck:
+        """Return the states for a node that was not found. Nothing has synced its pending keys, so they remain."""
+        return replace(self, untracked=frozenset(), is_missing=True)
 
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
@@ -393,6 +398,6 @@ class TrackedNode(msgspec.Struct, frozen=True):
         """Return the node with the keys that are pending at ``now``, according to its forecasts."""
         check = self.check
         for forecast in sorted(self.expiries):
-            if forecast.time <= now and not check.is_missing:
+            if forecast.time <= now:
                 check = check.replace_pending(forecast.pending, [forecast.top_level_key])
         return replace(self, check=check)

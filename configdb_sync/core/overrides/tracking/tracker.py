@@ -94,17 +94,30 @@ class DeploymentTracker:
 
     def record_checks(self, checks: Mapping[str, KeyCheck]) -> None:
         """Store the key states that a sync or the watcher found, by node ID."""
-        self._update_checks(checks, lambda node_id, _: checks[node_id])
+        self._update_checks(
+            checks, lambda node_id, node: node.check.mark_missing() if checks[node_id].is_missing else checks[node_id]
+        )
 
     def record_seen(self, seen_by_node: Mapping[str, frozenset[KeyDigest] | None]) -> None:
         """Store the digests that the watcher found in the nodes' files. See ``KeyCheck.seen``."""
         self._update_checks(seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id]))
 
-    def record_pending(self, pending_by_node: Mapping[str, KeySources], top_level_keys: Collection[str] | None) -> None:
-        """Store the pending keys after an override change. If ``top_level_keys`` is given, other keys are unchanged."""
-        self._update_checks(
-            pending_by_node, lambda node_id, node: node.check.replace_pending(pending_by_node[node_id], top_level_keys)
-        )
+    def record_pending(
+        self,
+        pending_by_node: Mapping[str, KeySources],
+        top_level_keys: Collection[str] | None,
+        missing_ids: Collection[str] = (),
+    ) -> None:
+        """Store the pending keys after an override change. If ``top_level_keys`` is given, other keys are unchanged.
+
+        ``missing_ids`` lists the nodes that the last full sync did not find.
+        """
+
+        def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
+            check = node.check.replace_pending(pending_by_node[node_id], top_level_keys)
+            return check.mark_missing() if node_id in missing_ids else check
+
+        self._update_checks(pending_by_node, build_check)
 
     def record_inputs(
         self, inputs: Mapping[str, frozenset[InputDigest]], top_level_keys: Collection[str] | None = None
@@ -139,14 +152,18 @@ class DeploymentTracker:
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str], now: datetime) -> None:
         """Store which keys are pending, and which keys are in the nodes' files although this master recorded no sync.
 
-        ``states`` must cover the whole environment, because both lists are replaced for every node. ``missing_ids``
-        lists the nodes that the last full sync did not find. ``now`` is the time that the states were computed for.
+        ``states`` must cover the whole environment, because both lists are replaced for every node. The exception is
+        ``missing_ids``, the nodes that the last full sync did not find. ``now`` is the time that the states were
+        computed for.
         """
         states_by_node = defaultdict(list)
         for entry in states:
             states_by_node[entry.node].append(entry)
 
         def update(node_id: str, node: TrackedNode) -> TrackedNode:
+            later_expiries = frozenset(entry for entry in node.expiries if entry.time > now)
+            if node_id in missing_ids:
+                return replace(node, check=node.apply_expiries(now).check.mark_missing(), expiries=later_expiries)
             entries = states_by_node[node_id]
             pending = frozenset(entry.key for entry in entries if entry.state is State.PENDING)
             unknown = frozenset(entry.key for entry in entries if entry.deployment is DeploymentState.UNKNOWN)
@@ -155,8 +172,8 @@ class DeploymentTracker:
             sources = frozenset(
                 (entry.key, name) for entry in entries if entry.key in pending for name in entry.data_sources
             )
-            check = KeyCheck(pending, unknown - counted, node.check.seen, node_id in missing_ids, sources)
-            return replace(node, check=check, expiries=frozenset(entry for entry in node.expiries if entry.time > now))
+            check = KeyCheck(pending, unknown - counted, node.check.seen, pending_sources=sources)
+            return replace(node, check=check, expiries=later_expiries)
 
         self._update_if_changed({*states_by_node, *self.store.load()}, update)
 
