@@ -98,6 +98,7 @@ def test_override_lifecycle_stores_nothing_in_clear_text(encrypted_cli: CommandL
     assert "(encrypted)" in run_ok(encrypted_cli, "doctor")
 
 
+@pytest.mark.sample("encrypted-from-the-start-embedded", "converted-without-versions")
 @pytest.mark.slow
 @pytest.mark.parametrize("mimics_tuning_box", [False, True], ids=["embedded", "without-versions"])
 @pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
@@ -135,6 +136,7 @@ def test_rules_and_their_history_are_encrypted(
     assert [path for path in cli.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
 
 
+@pytest.mark.sample("database-marked:1", "rows-converted:4")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "kill_point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"]

@@ -54,6 +54,9 @@ def fill(disk: Path, free_kilobytes: int) -> None:
         filler.truncate(filler.tell() - free_kilobytes * 1024)
 
 
+@pytest.mark.sample(
+    "sync", "override set workers=4 --all", "admin backup {disk}/backup", "admin restore {backup} --replace"
+)
 @pytest.mark.parametrize(
     "command",
     [

@@ -41,6 +41,7 @@ def list_overrides(cloud: Cloud, *options: str) -> Any:
     return cloud.cli("override", "list", "-f", "json", *options).json["overrides"]
 
 
+@pytest.mark.sample("--node node-1.example.com,'Server*", "--role primary-controller,compute*")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("scope", "workers_per_node"),

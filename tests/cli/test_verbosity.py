@@ -26,6 +26,7 @@ def source_options(cli: CommandLine, tmp_path: Path) -> tuple[object, ...]:
     return ("--env", 5, "--from", create_node_trees(tmp_path / "trees", *map(str, range(1, 12))))
 
 
+@pytest.mark.sample("--quiet")
 @pytest.mark.slow
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
 def test_quiet_hides_progress_and_notes_but_not_results_or_errors(

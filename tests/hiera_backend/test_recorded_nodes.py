@@ -58,6 +58,7 @@ def node(request: pytest.FixtureRequest, server: Server, cli: CommandLine, tmp_p
         yield FuelNode(root, server, keystone, environment=1)
 
 
+@pytest.mark.sample("newton/node-1", "fuel-9.2/node-5")
 @pytest.mark.parametrize("node", NODES, indirect=True)
 def test_installed_backend_returns_overrides_and_removal_restores_the_node(node: FuelNode, tmp_path: Path) -> None:
     (real_node,) = iter_real_nodes(1, node.root.parent)

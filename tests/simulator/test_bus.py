@@ -147,6 +147,11 @@ def test_discovery_finds_mute_nodes_but_not_silent_ones(lab: Laboratory) -> None
         assert list(nodes.list_ids()) == ["2", "3"]
 
 
+@pytest.mark.sample(
+    "partial-the upload was corrupted",
+    "mute-the node did not respond: no reply within 2 s",
+    "binary-reply is malformed",
+)
 @pytest.mark.parametrize(
     ("fault", "text"),
     [

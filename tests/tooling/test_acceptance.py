@@ -232,6 +232,7 @@ def list_overrides(cli: CommandLine) -> list[object]:
     return list(json.loads(cli("override", "list", "--env", 5, "--format", "json").out)["overrides"])
 
 
+@pytest.mark.long
 def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
@@ -252,6 +253,7 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
 
 
+@pytest.mark.long
 def test_acceptance_fails_if_the_service_is_left_stopped(
     master: FakeMaster, run_task: Callable[[], object], nova: FakeNova
 ) -> None:

@@ -45,6 +45,7 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     assert (result.code, result.out.split("\n")[0]) == (ExitCode.OK, "Nothing to deploy in environment 5.")
 
 
+@pytest.mark.sample("arguments0")
 @pytest.mark.parametrize("arguments", [["--quick"], ["--task", "logging"], ["--task=logging", "--dry-run"]])
 def test_removed_option_says_what_to_use_instead(fuel: FuelCloud, arguments: list[str]) -> None:
     flag = arguments[0].partition("=")[0]
@@ -57,6 +58,7 @@ def test_removed_option_says_what_to_use_instead(fuel: FuelCloud, arguments: lis
     assert flag not in fuel.cloud.cli("deploy", "--help").out
 
 
+@pytest.mark.sample("deploy")
 @pytest.mark.parametrize("method", ["deploy", "plan_rollout"])
 def test_removed_argument_is_explained_in_python_too(fuel: FuelCloud, method: str) -> None:
     with pytest.raises(SettingsError, match="`quick` was removed"):
@@ -113,6 +115,7 @@ def test_slow_daemon_is_named_while_it_is_awaited_and_needs_a_higher_limit(
     assert 8 <= result.err.count(f"{item} not up") <= 13
 
 
+@pytest.mark.sample("2m", "300")
 @pytest.mark.parametrize("timeout", ["2m", "300", ""])
 def test_health_timeout_must_be_a_duration_above_the_default(fuel: FuelCloud, timeout: str) -> None:
     result = fuel.cloud.cli("deploy", "--yes", "--health-timeout", timeout)

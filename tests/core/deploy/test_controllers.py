@@ -47,7 +47,7 @@ def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> 
     assert fuel.cloud.cli(*deploy, "--yes").code == exit_code
 
 
-@pytest.mark.sample("*-nova-scheduler", "*-apache:*", "*-rabbitmq:*")
+@pytest.mark.sample("nova.conf:DEFAULT/scheduler_driver*", "keystone.conf:token/provider*")
 @pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
 def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, value: str, item: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")
@@ -86,6 +86,7 @@ def test_quorum_is_required_again_after_a_failed_batch_unless_it_never_was(fuel:
     assert (len(fuel.env.deploy().errors), fuel.get_node(2).quorum_policy) == (1, "ignore")
 
 
+@pytest.mark.sample("True")
 @pytest.mark.parametrize("is_whole_block", [False, True])
 def test_shared_password_goes_together_and_takes_no_other_key_along(fuel: FuelCloud, is_whole_block: bool) -> None:
     if is_whole_block:
@@ -121,7 +122,7 @@ def test_way_back_reverts_all_begun_keys_and_never_brings_one_back(fuel: FuelClo
     assert (list_serving(fuel), len(fuel.env.overrides.list())) == ([1, 2, 3], 1)
 
 
-@pytest.mark.sample("per node", "replaced twice", "unset")
+@pytest.mark.sample("replaced twice")
 @pytest.mark.parametrize("change", ["replaced", "temporary", "per node", "replaced twice", "unset"])
 def test_way_back_keeps_a_deployed_value_and_touches_no_other_node(fuel: FuelCloud, change: str) -> None:
     overrides = fuel.env.overrides
@@ -198,7 +199,7 @@ class TestWeakCluster:
         go_back(fuel, result.out)
         assert list_serving(fuel) == [1, 2, 3]
 
-    @pytest.mark.sample("sync", "deploy --yes --noop")
+    @pytest.mark.sample("sync")
     @pytest.mark.parametrize("command", ["status", "sync", "watch --apply", "deploy --yes --noop"])
     def test_second_attempt_does_not_give_the_value_to_a_peer_that_it_has_harmed(
         self, fuel: FuelCloud, command: str
@@ -294,6 +295,7 @@ class TestCause:
         assert result.code == ExitCode.OK
         assert result.out.index("Heat_config[a/size]") < result.out.index("would change")
 
+    @pytest.mark.sample("deploy", "watch after a start")
     @pytest.mark.parametrize("repair", ["deploy", "watch after a start", "deploy after a start"])
     def test_service_stays_a_finding_until_it_runs(self, fuel: FuelCloud, repair: str) -> None:
         fuel.engine.actions["update_hosts"] = lambda node_id: fuel.get_node(node_id).stop("nova-scheduler")

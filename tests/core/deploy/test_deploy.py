@@ -424,6 +424,7 @@ def test_override_that_was_synced_and_removed_is_deployed_because_any_task_may_h
     assert fuel.read_nova(2)["DEFAULT/workers"] == 2
 
 
+@pytest.mark.sample("before its readers")
 @pytest.mark.slow
 @pytest.mark.parametrize("task", ["logging", "globals"], ids=["before its readers", "before the stage main"])
 def test_override_that_a_task_wipes_is_restored_and_not_called_deployed(fuel: FuelCloud, task: str) -> None:

@@ -63,7 +63,7 @@ def test_options_go_live_one_controller_at_a_time_and_outlast_a_redeployment(fue
 
 
 @pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
-@pytest.mark.sample("*-nova-scheduler", "*-apache:*", "*-rabbitmq:*")
+@pytest.mark.sample("keystone.conf:token/provider*", "heat.conf:DEFAULT/transport_url*")
 def test_bad_value_is_rolled_back_without_help(fuel: FuelCloud, key: str, value: str, item: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
@@ -118,6 +118,7 @@ def test_several_values_need_a_provider_that_writes_them_all(fuel: FuelCloud, re
     assert (fuel.read_nova(4)["DEFAULT/pci_alias"], len(fuel.list_batches())) == (["a", "b"], redeploy)
 
 
+@pytest.mark.sample("settings0-None", "settings2-configuration.rabbitmq", "settings4-valeu")
 @pytest.mark.parametrize(
     ("settings", "reason"),
     [
@@ -140,6 +141,7 @@ def test_plan_says_why_fuel_might_change_the_lines(
     assert reason is None or reason in plan.task_reasons["4"]
 
 
+@pytest.mark.sample("own_entry0")
 @pytest.mark.parametrize("own_entry", [{"value": "ext4"}, {"ensure": "absent"}])
 def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud, own_entry: dict[str, str]) -> None:
     """One entry with ``notify`` makes the task ``create_resources`` write nothing."""
@@ -195,6 +197,7 @@ def test_unsafe_rollout_is_refused_before_any_write(fuel: FuelCloud) -> None:
     assert list_writes(fuel) == []
 
 
+@pytest.mark.sample("nothing", "a deployment")
 @pytest.mark.parametrize("between", ["nothing", "another bad value", "a deployment"])
 def test_removal_after_a_rollback_needs_tasks_only_if_fuel_may_have_written_the_value(
     fuel: FuelCloud, between: str
@@ -259,6 +262,7 @@ def test_service_that_the_tasks_have_started_must_survive_its_option(fuel: FuelC
     assert (fuel.env.deploy(redeploy=True).exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
 
 
+@pytest.mark.sample("True-6")
 @pytest.mark.parametrize("node_count", [6])
 @pytest.mark.parametrize("redeploy", [False, True])
 def test_node_whose_service_is_down_does_not_clear_a_value_for_a_whole_batch(fuel: FuelCloud, redeploy: bool) -> None:
@@ -404,6 +408,7 @@ class TestInterruption:
         fuel.env.deploy(confirm=lambda _: False)
         assert fuel.read_nova(4)[MANAGED_OPTION] == 7
 
+    @pytest.mark.sample("ensure_options")
     @pytest.mark.parametrize("step", ["save_options", "ensure_options", "reload_options"])
     def test_good_value_is_finished(self, fuel: FuelCloud, step: str) -> None:
         fuel.env.overrides.set(NEW_KEY, 600, node=4)
@@ -412,6 +417,7 @@ class TestInterruption:
         assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
         assert (fuel.read_nova(4)[NEW_OPTION], fuel.list_batches()) == (600, [])
 
+    @pytest.mark.sample("ensure_options", "restore_options")
     @pytest.mark.parametrize("step", ["ensure_options", "reload_options", "restore_options"])
     def test_bad_value_is_still_rolled_back(self, fuel: FuelCloud, step: str) -> None:
         fuel.env.overrides.set(BAD_KEY, BAD_VALUE, role="controller")

@@ -212,17 +212,7 @@ CHANGES: dict[str, Callable[[FuelCloud], object]] = {
 }
 
 
-@pytest.mark.sample(
-    "a former rule*",
-    "a raw override-*",
-    "another tool's value-*",
-    "a killed sync-*",
-    "Fuel's value under*",
-    "an edit-*",
-    "the watch-*",
-    "an offline node-*",
-    "expiry-*",
-)
+@pytest.mark.sample("a raw override-4", "a killed sync-4", "the watch-4", "an offline node-4")
 @pytest.mark.slow
 @pytest.mark.parametrize("node_count", [4])
 @pytest.mark.parametrize("change", CHANGES)

@@ -68,7 +68,7 @@ def test_earlier_value_stands_in_even_on_a_new_node(fuel: FuelCloud) -> None:
     assert list_values_after_scale_out(fuel) == [600] * 3
 
 
-@pytest.mark.sample("git", "as text", "other scope", "in a mapping")
+@pytest.mark.sample("git", "in a mapping")
 @pytest.mark.parametrize("route", ROUTES)
 def test_command_that_brings_it_back_says_so_and_changes_no_node(fuel: FuelCloud, route: str) -> None:
     fail_value(fuel)
@@ -111,6 +111,7 @@ def test_notification_needs_no_watch_to_be_explained_or_ended(fuel: FuelCloud) -
     assert [entry["status"] for entry in fuel.nailgun.notifications] == ["read"]
 
 
+@pytest.mark.sample("scope0-read")
 @pytest.mark.parametrize(("scope", "first_status"), [({"role": "compute"}, "read"), ({"node": 3}, "unread")])
 def test_each_failed_value_of_a_key_has_its_own_finding_and_notification(
     fuel: FuelCloud, scope: dict[str, Any], first_status: str

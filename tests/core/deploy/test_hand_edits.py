@@ -26,6 +26,7 @@ def read_plan(fuel: FuelCloud) -> str:
     return " ".join(fuel.cloud.cli("deploy", "--dry-run").out.split())
 
 
+@pytest.mark.sample("nova.conf:DEFAULT/instance_build_timeout")
 @pytest.mark.slow
 @pytest.mark.parametrize("key", ["debug", format_option_key(NEW_OPTION)])
 def test_edit_is_confirmed_once_in_either_kind_of_batch(fuel: FuelCloud, key: str) -> None:

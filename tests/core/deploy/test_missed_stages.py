@@ -64,6 +64,7 @@ def count_notifications(fuel: FuelCloud) -> int:
     return sum("skipped one of the plugin's stages" in entry["message"] for entry in fuel.nailgun.notifications)
 
 
+@pytest.mark.sample("stages0")
 @pytest.mark.slow
 @pytest.mark.parametrize("stages", [[PRE], [MAIN], [PRE, MAIN, POST]])
 def test_fuels_deployment_without_a_stage_deploys_no_key_and_is_reported(fuel: FuelCloud, stages: list[Stage]) -> None:
@@ -87,6 +88,7 @@ def deploy_without_stages(fuel: FuelCloud) -> None:
         fuel.engine.deploy_changes(force=True)
 
 
+@pytest.mark.sample("a deployment without stages", "a rewrite of another node", "a deployment with stages")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("event", "remaining"),

@@ -71,6 +71,7 @@ def test_an_offline_node_is_not_contacted(fuel: FuelCloud, tmp_path: Path) -> No
     assert (nodes.asked_ids, fuel.bus.calls) == (["3"], [("read", ["3"])])
 
 
+@pytest.mark.sample("old line restored")
 @pytest.mark.parametrize("redeploy", [False, True], ids=["old line restored", "service left down"])
 def test_the_way_back_may_lead_to_a_rejected_value(fuel: FuelCloud, tmp_path: Path, redeploy: bool) -> None:
     fuel.env.overrides.set(QUOTA_KEY, "unused", node="2")

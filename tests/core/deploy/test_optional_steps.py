@@ -146,6 +146,7 @@ def test_bug_in_a_record_that_a_revert_needs_fails_the_stage(
     assert fuel.cloud.cli("status").code == 0
 
 
+@pytest.mark.sample("core.sync.write.apply.observe_keys")
 @pytest.mark.slow
 @pytest.mark.parametrize("function", OPTIONAL_FUNCTIONS[Step.TRACKING])
 def test_untracked_write_makes_a_deployed_key_unknown(

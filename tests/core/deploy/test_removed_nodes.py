@@ -45,6 +45,7 @@ def list_node_ids(fuel: FuelCloud) -> list[str]:
     return [node.id for node in fuel.env.nodes.list()]
 
 
+@pytest.mark.sample("sync --stage post", "watch", "status")
 @pytest.mark.parametrize(
     "command", ["sync --stage post", "sync --node 1", "watch", "status", "override set workers=1 --all --dry-run"]
 )

@@ -119,6 +119,7 @@ def test_cloud_without_options_is_not_asked(fuel: FuelCloud) -> None:
     assert fuel.bus.calls == []
 
 
+@pytest.mark.sample("True")
 @pytest.mark.slow
 @pytest.mark.parametrize("is_new_node", [False, True])
 def test_override_that_the_last_stage_restores_is_a_finding(fuel: FuelCloud, is_new_node: bool) -> None:

@@ -36,7 +36,7 @@ def _run_controllers(fuel: FuelCloud) -> None:
     start_controllers(fuel)
 
 
-@pytest.mark.sample("False-a new value", "True-the deployed value", "False-a removal", "True-an expiry")
+@pytest.mark.sample("False-a new value", "True-an expiry")
 @pytest.mark.parametrize("correction", ["a new value", "the deployed value", "a removal", "an expiry"])
 @pytest.mark.parametrize("has_fuel_deployed", [False, True])
 def test_way_back_does_not_undo_a_correction(fuel: FuelCloud, correction: str, has_fuel_deployed: bool) -> None:
@@ -74,7 +74,7 @@ def test_direct_batch_after_a_resumed_noop_run_is_not_called_a_noop(fuel: FuelCl
     assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
 
 
-@pytest.mark.sample("finished-no", "rolled back-end of input", "abandoned-no")
+@pytest.mark.sample("finished-no", "rolled back-end of input")
 @pytest.mark.parametrize("answer", ["n\n", ""], ids=["no", "end of input"])
 @pytest.mark.parametrize("ending", ["finished", "rolled back", "abandoned"])
 def test_declined_plan_does_not_hide_the_resumed_batch(

@@ -31,6 +31,7 @@ def test_details_mention_a_change_until_it_is_deployed(fuel: FuelCloud) -> None:
     assert list_remarks(fuel) == []
 
 
+@pytest.mark.sample("correct")
 @pytest.mark.parametrize("repair", ["correct", "unset"])
 def test_failed_rollout_is_an_error_of_its_data_source_until_it_is_repaired(fuel: FuelCloud, repair: str) -> None:
     key = format_option_key(NEW_OPTION)
@@ -48,6 +49,7 @@ def test_failed_rollout_is_an_error_of_its_data_source_until_it_is_repaired(fuel
     assert list_remarks(fuel) == []
 
 
+@pytest.mark.sample("astute-watch", "globals-sync")
 @pytest.mark.parametrize("finder", ["watch", "sync"])
 @pytest.mark.parametrize("source", ["astute", "globals"])
 def test_broken_file_of_an_offline_node_is_an_error_until_the_node_is_reset(

@@ -67,6 +67,7 @@ def read_doctor(fuel: FuelCloud) -> str:
     return str(next(check["result"] for check in checks if check["name"] == "rollouts"))
 
 
+@pytest.mark.sample("SIGTERM")
 @pytest.mark.parametrize(
     ("signals", "problem"),
     [

@@ -106,6 +106,9 @@ def test_request_while_the_baseline_is_taken_starts_no_task(computes: MemoryClou
     assert (computes.engine.starts, computes.journal.open_batch) == ([], None)
 
 
+@pytest.mark.sample(
+    "nova.conf:DEFAULT/timeout-60-False", "nova.conf:DEFAULT/timeout-bad-True", "workers-60-True", "workers-bad-False"
+)
 @pytest.mark.slow
 @pytest.mark.parametrize("roll_back", [False, True])
 @pytest.mark.parametrize("value", [60, BAD])

@@ -74,7 +74,7 @@ def list_edits(fuel: FuelCloud) -> set[tuple[str, str]]:
     return {(node.node, change.data_source) for node, change in plan.iter_changes() if change.node_changes}
 
 
-@pytest.mark.sample("9.2-stop_at-*-restore", "9.0.1-fail_at-*-deploy")
+@pytest.mark.sample("9.0.1-fail_at-pre-deploy", "9.2-stop_at-main-restore", "9.2-stop_at-post-restore")
 @pytest.mark.parametrize("next_step", ["restore", "deploy"])
 @pytest.mark.parametrize("stage", STAGE_TASKS)
 @pytest.mark.parametrize("end", [stop_at, fail_at])

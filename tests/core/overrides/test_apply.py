@@ -78,6 +78,7 @@ def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_pat
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_empty_variable_or_masked_placeholder_is_rejected_as_a_password(
     cloud: Cloud, monkeypatch: pytest.MonkeyPatch

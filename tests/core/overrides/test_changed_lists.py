@@ -38,6 +38,7 @@ def test_only_a_change_of_the_list_is_reported(cloud: Cloud, key: str, value: ob
     assert '["a", "b"]' in cloud.cli("lookup", key, "--node", 2, "--explain").out
 
 
+@pytest.mark.sample("new value-sqlite", "Fuel reverts-sqlite")
 @pytest.mark.parametrize("remedy", ["new value", "new reason", "unset", "Fuel reverts"])
 def test_warning_ends_until_the_next_change(cloud: Cloud, remedy: str) -> None:
     overrides = cloud.env.overrides

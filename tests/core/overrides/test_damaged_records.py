@@ -197,6 +197,7 @@ def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: C
     assert read_values(cloud, "astute")["nova"] == OWN_NOVA
 
 
+@pytest.mark.sample("nova.port-2-block0", "nova.port-Absent.ABSENT-block2")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "value", "block"),

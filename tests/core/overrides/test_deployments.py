@@ -76,7 +76,7 @@ class TestEndedOverrides:
         assert fuel.look_up_all("manage_volumes") == {True}
         assert fuel.list_findings() == []
 
-    @pytest.mark.sample("pre", "post")
+    @pytest.mark.sample("pre")
     @pytest.mark.parametrize("stage", STAGES)
     def test_task_replaces_what_it_computed_from_an_override(self, fuel: Fuel, stage: str) -> None:
         fuel.plugins[run_computing_plugin] = stage
@@ -152,6 +152,7 @@ class TestEndedOverrides:
 
 
 class TestShrinkingFiles:
+    @pytest.mark.sample("sqlite")
     @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
     def test_configdb_keeps_the_old_version_until_it_is_approved(self, fuel: Fuel) -> None:
         fuel.save("example.is_full", False)
@@ -167,6 +168,7 @@ class TestShrinkingFiles:
         fuel.cloud.sync(node_changes="undo")
         assert len(fuel.cloud.read(2, COMPUTED)) == 2
 
+    @pytest.mark.sample("limits.low")
     @pytest.mark.parametrize("key", ["endpoint", "added", "limits.low"])
     def test_rule_is_written_and_no_removed_key_returns(self, fuel: Fuel, key: str) -> None:
         set_for_an_hour(fuel, {key: 7 if key == "limits.low" else "7"})
@@ -185,7 +187,7 @@ class TestShrinkingFiles:
 
 
 class TestCopies:
-    @pytest.mark.sample("pre", "post")
+    @pytest.mark.sample("post")
     @pytest.mark.parametrize("stage", STAGES)
     def test_copied_block_on_a_new_node_ends_with_the_rule(self, fuel: Fuel, stage: str) -> None:
         fuel.plugins[run_copying_plugin] = stage
@@ -274,6 +276,7 @@ class TestCopies:
         assert fuel.cloud.read_effective(2, "override/configuration/cluster") == options
         assert fuel.list_findings("unknown-origin") == []
 
+    @pytest.mark.sample("True")
     @pytest.mark.parametrize("has_ended", [False, True])
     def test_copy_of_an_added_key_does_not_hide_the_next_rule(self, fuel: Fuel, has_ended: bool) -> None:
         set_for_an_hour(fuel, {"added": "first"})
@@ -334,6 +337,7 @@ def test_files_that_differ_or_appear_later_are_stored_and_overridden(empty_cloud
 
 
 class TestFaults:
+    @pytest.mark.sample("refused login", "server error")
     @pytest.mark.parametrize("fault", ["refused login", "no login", "server error"])
     def test_stage_continues_without_nailgun(self, fuel: Fuel, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:
         set_for_an_hour(fuel, {PASSWORD: "ours-Secret"})
@@ -474,12 +478,7 @@ class TestChangesThatNoSyncHasSeen:
 
 
 @pytest.mark.sample(
-    "upload-False-file-plugins/*",
-    "upload-True-block-override/*",
-    "upload-True-inner mapping-plugins/*",
-    "keep-True-file-override/*",
-    "keep-False-block-plugins/*",
-    "keep-False-inner mapping-override/*",
+    "upload-False-file-plugins/copied", "keep-False-block-plugins/copied", "keep-False-inner mapping-override/node"
 )
 @pytest.mark.parametrize("source", [COPIED, "override/node"])
 @pytest.mark.parametrize("removed", ["file", "block", "inner mapping"])
@@ -510,13 +509,7 @@ def test_rule_brings_back_no_deleted_key_beside_its_own(
     assert cloud.read(2, source) == ({} if removed == "file" else remaining)
 
 
-@pytest.mark.sample(
-    "False-None-plugins/*",
-    "True-replacement1-override/*",
-    "True-False-plugins/*",
-    "False-off-override/*",
-    "True-replacement4-plugins/*",
-)
+@pytest.mark.sample("False-None-plugins/copied", "True-replacement1-override/node", "True-False-plugins/copied")
 @pytest.mark.parametrize("source", [COPIED, "override/node"])
 @pytest.mark.parametrize("replacement", [None, {}, False, "off", []])
 @pytest.mark.parametrize("is_inner", [False, True])

@@ -635,6 +635,7 @@ def test_change_after_a_watch_leaves_other_keys_synced(tmp_path: Path, request: 
     machine.assert_outputs_agree()
 
 
+@pytest.mark.sample("override/node")
 @pytest.mark.parametrize("source", ["astute", "override/node"])
 def test_outputs_agree_on_an_override_that_ended_before_the_state_was_lost(
     tmp_path: Path, source: str, request: pytest.FixtureRequest

@@ -157,6 +157,7 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     assert cloud.env.lookup("nova.port", role="controller").value == 9
 
 
+@pytest.mark.sample("postgresql")
 @pytest.mark.slow
 def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
     cloud.remove_node(2)

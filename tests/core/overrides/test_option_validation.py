@@ -55,6 +55,7 @@ def add_line(title: str, value: str) -> str:
     return f"{NOVA_CONF}[{section}]\n{name}={value}\n"
 
 
+@pytest.mark.sample("DEFAULT/cpu_alocation_ratio*", "quota/instances-50-10*", "libvrt/cpu_mode-host*")
 @pytest.mark.parametrize(
     ("title", "value", "nova_reads", "suggestion"),
     [

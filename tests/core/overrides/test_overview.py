@@ -85,6 +85,11 @@ def test_broken_file_does_not_keep_the_findings_of_other_files_open(cloud: Cloud
     assert [(finding.kind, finding.data_source) for finding in pages["3"].findings] == [("node-failed", "globals")]
 
 
+@pytest.mark.sample(
+    "override set workers=9 --role*",
+    "override unset workers --node 2 --sync-1-workers3",
+    "history undo 1 --sync-1-workers4",
+)
 @pytest.mark.parametrize(
     ("command", "node_count", "workers"),
     [
@@ -148,7 +153,7 @@ def test_fuels_own_change_is_no_uploaded_edit(cloud: Cloud) -> None:
     assert assert_overview_is_sum_of_nodes(cloud)["2"].uploaded_edits == []
 
 
-@pytest.mark.sample("sync --role *", "override set *", "sync-*")
+@pytest.mark.sample("sync --role compute --stage main-failed_ids1")
 @pytest.mark.parametrize(
     ("command", "failed_ids"),
     [
@@ -173,6 +178,7 @@ def test_killed_run_fails_only_its_own_nodes(cloud: Cloud, command: str, failed_
     assert_overview_is_sum_of_nodes(cloud, failed_ids=[])
 
 
+@pytest.mark.sample("plugins/backup-watch", "astute-sync", "astute-sync --stage main")
 @pytest.mark.parametrize("finder", ["watch", "sync", "sync --stage main"])
 @pytest.mark.parametrize("source", ["plugins/backup", "astute"])
 def test_status_names_the_broken_file_whoever_found_it(cloud: Cloud, finder: str, source: str) -> None:

@@ -52,6 +52,7 @@ def read_statuses(cloud: Cloud) -> dict[str, tuple[str, str]]:
     return assert_all_views_agree(cloud.env.session, cloud.environment_id)
 
 
+@pytest.mark.sample("watch-sync", "sync-watch")
 @pytest.mark.parametrize("finder", ["watch", "sync"])
 @pytest.mark.parametrize("checker", ["watch", "sync"])
 def test_broken_file_is_an_error_until_it_is_seen_repaired(cloud: Cloud, finder: str, checker: str) -> None:
@@ -108,6 +109,7 @@ CHANGES: dict[str, Callable[[Cloud], object]] = {
 }
 
 
+@pytest.mark.sample("rule-sqlite", "raw override-tuning-box", "values-sqlite", "write by another tool-tuning-box")
 @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
 @pytest.mark.parametrize("change", CHANGES)
 def test_change_in_configdb_is_build_until_the_sync(cloud: Cloud, change: str) -> None:
@@ -117,6 +119,7 @@ def test_change_in_configdb_is_build_until_the_sync(cloud: Cloud, change: str) -
     assert read_statuses(cloud)["astute"][0] == "ACTIVE"
 
 
+@pytest.mark.sample("astute-new", "astute-workers")
 @pytest.mark.parametrize(
     ("source", "key"), [("astute", "new"), ("astute", "workers"), ("plugins/extra", "new"), ("override/node", "new")]
 )
@@ -184,6 +187,7 @@ def test_expiry_changes_the_status_without_a_command(
         assert poll()["astute"][0] is Status.ACTIVE
 
 
+@pytest.mark.sample("new value-", "new value-sync", "Fuel's value-watch", "Fuel's value-sync watch")
 @pytest.mark.parametrize("commands", ["", "watch", "sync", "sync watch"])
 @pytest.mark.parametrize("value", [True, False], ids=["new value", "Fuel's value"])
 def test_expiry_is_build_only_if_a_file_is_known_to_differ(cloud: Cloud, commands: str, value: bool) -> None:

@@ -34,7 +34,7 @@ def list_open_findings(cloud: Cloud) -> list[str]:
     return [f"{item['node']} {item['data_source']} {item['kind']}" for item in environment["findings"]]
 
 
-@pytest.mark.sample("sqlite-2-sync", "sqlite-9-watch", "postgresql-2-watch", "tuning-box-9-sync")
+@pytest.mark.sample("sqlite-9-watch", "tuning-box-9-sync")
 @pytest.mark.parametrize("command", ["sync", "watch"])
 @pytest.mark.parametrize("workers_in_fuel", [2, 9])
 def test_nailguns_data_changes_no_state_and_closes_no_finding(cloud: Cloud, command: str, workers_in_fuel: int) -> None:
@@ -62,6 +62,7 @@ def test_pre_stage_settles_only_the_files_that_it_handles(cloud: Cloud) -> None:
     assert list_states(cloud) == ["2 motto pending", "2 workers synced"]
 
 
+@pytest.mark.sample("sqlite")
 def test_clock_does_not_decide_what_is_pending(cloud: Cloud) -> None:
     cloud.clock.advance(-3600)
     cloud.env.overrides.set("workers", 9, node=2)
@@ -105,7 +106,7 @@ def test_removal_that_could_not_be_written_stays_pending(cloud: Cloud, monkeypat
     assert list_states(cloud) == ["2 nova pending"]
 
 
-@pytest.mark.sample("sqlite-command0", "postgresql-command1", "tuning-box-command2")
+@pytest.mark.sample("sqlite-command0")
 @pytest.mark.parametrize("command", [("watch",), ("sync",), ("sync", "--node", 1)])
 def test_node_that_nailgun_no_longer_lists_counts_for_no_rule(cloud: Cloud, command: tuple[str]) -> None:
     cloud.env.overrides.set("nova.port", 7, node=2)
@@ -152,6 +153,7 @@ def test_gauges_follow_a_change_without_waiting_for_the_watch(cloud: Cloud) -> N
         assert (gauges["keys_pending"], gauges["keys_synced"]) == (counts[State.PENDING], counts[State.SYNCED]), number
 
 
+@pytest.mark.sample("sqlite")
 def test_expired_rule_has_no_state_on_a_missing_node(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 9, role="compute", duration="1h")
     cloud.remove_node(2)

@@ -55,7 +55,7 @@ UNSEEN_CHANGES: dict[str, Callable[[Cloud], object]] = {
 }
 
 
-@pytest.mark.sample("sqlite-*", "postgresql-another master", "tuning-box-another tool")
+@pytest.mark.sample("sqlite-another tool", "sqlite-expiry", "postgresql-another master")
 @pytest.mark.parametrize("change", UNSEEN_CHANGES)
 def test_other_changes_show_at_once_and_are_read_only_once(cloud: Cloud, change: str) -> None:
     cloud.env.overrides.set("workers", 7, node=2, duration="1h")
@@ -67,6 +67,7 @@ def test_other_changes_show_at_once_and_are_read_only_once(cloud: Cloud, change:
     assert_overview_is_sum_of_nodes(cloud)
 
 
+@pytest.mark.sample("sqlite")
 def test_override_that_needs_no_sync_is_counted(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova", {"port": 7, "db_password": "new"}, all_nodes=True)
     cloud.sync()

@@ -84,6 +84,7 @@ def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) 
         assert api.put(NODE, json={}).status == 409
 
 
+@pytest.mark.sample("sqlite")
 def test_move_action_changes_with_every_change_of_the_data(cloud: Cloud, api: Api) -> None:
     """T10, T11. This includes tuning-box, which counts no writes."""
     assert api.put("/v1.0/other").status == 201

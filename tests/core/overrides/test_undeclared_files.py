@@ -34,6 +34,7 @@ def override_site(cloud: Cloud, entry: str = "site", *, in_fuel: bool = False) -
     return original
 
 
+@pytest.mark.sample("named-sqlite", "left-hierarchy-sqlite")
 @pytest.mark.parametrize("case", ["named", "plugin-setting", "reformatted", "left-hierarchy"])
 def test_file_is_reported_until_it_is_declared_again(empty_cloud: Cloud, case: str) -> None:
     cloud, entry, in_fuel = empty_cloud, "local=site" if case == "named" else "site", case == "plugin-setting"

@@ -27,6 +27,7 @@ def run_globals(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"workers": astute["workers"], "neutron_config": astute["quantum_settings"]})
 
 
+@pytest.mark.sample("False-sqlite", "True-tuning-box")
 @pytest.mark.slow
 @pytest.mark.parametrize("is_first_deployment", [False, True])
 def test_override_copied_into_globals_is_reported_until_the_globals_task_runs_again(

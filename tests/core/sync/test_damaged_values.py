@@ -90,6 +90,7 @@ def node(cli: CommandLine, tmp_path: Path) -> Node:
     return node
 
 
+@pytest.mark.sample("glance.extra-document", "glance.rates.extra-block", "glance.workers-replaced sibling")
 @pytest.mark.parametrize(
     ("key", "damage"),
     [
@@ -110,6 +111,7 @@ def test_new_master_repairs_the_values_beside_an_override(node: Node, key: str, 
     assert (node.sync().code, node.block) == (ExitCode.OK, OWN_BLOCK)
 
 
+@pytest.mark.sample("block-False", "leaf-True")
 @pytest.mark.parametrize("as_rule", [False, True])
 @pytest.mark.parametrize("damage", ["block", "leaf"])
 def test_override_stays_if_the_value_below_it_is_lost(node: Node, damage: str, *, as_rule: bool) -> None:

@@ -158,6 +158,9 @@ class TestAfterAFailedFirstSync:
         assert result.code == ExitCode.OK, result.out
         assert path.read_bytes() == before
 
+    @pytest.mark.sample(
+        "node-True-0-etags", "node-True-1-no-etags", "configdb-False-0-no-etags", "configdb-False-1-etags"
+    )
     @pytest.mark.parametrize(("side", "value"), [("node", True), ("configdb", False)])
     def test_either_side_of_a_changed_file_can_be_accepted(
         self, cli: CommandLine, nodes_dir: Path, write_count: int, side: str, *, value: bool

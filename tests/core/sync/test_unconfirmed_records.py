@@ -29,12 +29,8 @@ def override_workers(cli: CommandLine, workers: int | None) -> None:
 
 @pytest.mark.sample(
     "added-False-after-record-fuel",
-    "added-True-after-confirm-person",
-    "changed-False-after-confirm-person",
     "changed-True-after-record-fuel",
     "ended-False-after-confirm-fuel",
-    "ended-True-after-record-person",
-    "kept-True-after-record-person",
     "kept-True-after-confirm-fuel",
 )
 @pytest.mark.parametrize("next_author", ["fuel", "person"])

@@ -103,6 +103,7 @@ def test_deployment_stages_check_nodes_and_create_the_link(
     assert [link["url"] for link in nailgun.links] == [build_page_url(PAGE_URL, nailgun.env)]
 
 
+@pytest.mark.sample("newton")
 def test_sync_from_nailgun_uploads_the_deployment_data_once(cli: CommandLine, master: Master) -> None:
     """U21: with the deployment data of real environments."""
     arguments = (*master.build_options("--from", "nailgun"), "--format", "json")

@@ -233,6 +233,7 @@ def test_large_binary_content_round_trips(nodes_dir: Path, nodes: MCollectiveNod
     assert not (nodes_dir / "121/root/etc/hiera/override").exists()
 
 
+@pytest.mark.sample("0-astute.yaml", "60000-override/new.yaml")
 @pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
 @pytest.mark.parametrize("line_count", [0, 1, 60_000])
 def test_compressed_write_arrives_intact(

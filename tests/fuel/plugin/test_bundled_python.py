@@ -36,6 +36,7 @@ def bundle(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) 
     return directory
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "selection",
     [("--suite", "default", *STORAGE_TESTS), ("tests/core/overrides/test_purge.py", "-k", "sqlite")],

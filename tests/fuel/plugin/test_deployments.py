@@ -87,6 +87,7 @@ def test_recorded_fuel_10_deployment_succeeds_without_changing_any_node(master: 
         assert_override_is_written(master, trees, 1, "globals")
 
 
+@pytest.mark.sample("9.2")
 @pytest.mark.parametrize("release", ["9.0.1", "9.2"])
 def test_recorded_fuel_9_data_deploys_with_a_login(
     master: Jail, bus: Bus, nailgun_server: NailgunServer, tmp_path: Path, release: str

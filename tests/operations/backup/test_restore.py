@@ -79,6 +79,7 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     assert {path: content for path, content in snapshot_contents(nodes_dir).items() if "node-4" not in path} == original
 
 
+@pytest.mark.sample("after-upload", "after-write")
 @pytest.mark.slow
 @pytest.mark.parametrize("failpoint", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
 def test_run_killed_before_backup_can_be_finished_after_restore(
