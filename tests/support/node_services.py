@@ -74,6 +74,7 @@ class ServiceNode:
         fatal_values: The daemon that starts with each of these option values, but keeps crashing and being restarted.
         is_respawning: Says whether such a daemon is between two starts, and so absent, when it is sampled.
         quorum_policy: Pacemaker's setting, or None if the node has no Pacemaker.
+        age: The age of the youngest daemon in seconds. After any restart, it stays 0.
     """
 
     processes: dict[str, Process] = field(default_factory=dict)
@@ -99,6 +100,13 @@ class ServiceNode:
     init_system: str = "upstart"
     is_reachable: bool = True
     changed_at: int = 0
+    age: int = 3600
+    uptime: int = 86400
+
+    def reboot(self) -> None:
+        """Boot again. No service runs until the test starts it."""
+        self.processes.clear()
+        self.age, self.uptime = 0, 1
 
     def start(self, name: str) -> None:
         """Start a daemon, unless it runs."""
@@ -110,6 +118,8 @@ class ServiceNode:
         self.processes.pop(name, None)
 
     def restart(self, name: str) -> None:
+        if name in self.processes:
+            self.age = 0
         self.stop(name)
         self.start(name)
 
@@ -146,7 +156,16 @@ class ServiceNode:
         stopped = frozenset(self._started_names - self.processes.keys() - outside_init - self.unmanaged - self.starting)
         unmanaged = frozenset(get_program(item) for item in healthy if item.startswith("pacemaker:")) & self.unmanaged
         kinds = frozenset(kind for kind, agent in HOSTING_AGENTS.items() if agent in self.processes)
-        return HealthSample(healthy, unhealthy, ("services",), stopped=stopped, unmanaged=unmanaged, listed_kinds=kinds)
+        return HealthSample(
+            healthy,
+            unhealthy,
+            ("services",),
+            stopped=stopped,
+            unmanaged=unmanaged,
+            listed_kinds=kinds,
+            age=self.age,
+            uptime=self.uptime,
+        )
 
     def restart_supervised(self, names: Collection[str]) -> frozenset[str]:
         """Restart or start those of the daemons that have a supervisor, and return them."""

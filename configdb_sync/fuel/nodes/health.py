@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import csv
 import json
+import math
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
 from configdb_sync.basics.common.names import format_names, sanitize_line
@@ -28,6 +29,7 @@ from configdb_sync.fuel.nodes.readiness import (
     PROBED_APIS,
     get_item_kind,
     is_hosted,
+    is_own_probe,
 )
 from configdb_sync.fuel.nodes.remote.command_output import (
     CommandOutput,
@@ -53,17 +55,18 @@ _MONGODB_MEMBER = "mongodb:member"
 
 CHECK_SECONDS = 25
 """The time limit for each health check. The checks on a node run concurrently."""
-_REQUEST_SECONDS = 20
+_PROBE_SECONDS = "20"
+"""The time limit for each probe within a check. It leaves time to report the results of the check's other probes."""
 
-_STOPPED = "stopped "
+_INIT_FACT = re.compile(r"(?P<name>age|uptime|stopped) (?P<value>.+)")
 _NUMBER_AND_NAME = re.compile(r"(?P<number>[0-9]{1,20}) (?P<name>[ -~]{1,256})")
 _OSD = re.compile(r"osd\.(?P<id>[0-9]{1,10}) (?P<state>(up|down) (in|out)) (?P<up_from>[0-9]{1,10})")
 _PROBE_RESULT = re.compile(
     r"listed (?P<kind>dhcp|router)"
-    r"|(?P<state>up|down|unknown) (?P<item>(bridge|database|dhcp|router|volume):\S{1,256})( (?P<reason>[ -~]{1,200}))?"
+    r"|(?P<state>up|down|unknown) (?P<item>(api|bridge|database|dhcp|router|volume):\S{1,256})"
+    r"( (?P<reason>[ -~]{1,200}))?"
 )
 _API_TABLE = json.dumps([api._asdict() for api in PROBED_APIS])
-_API_REJECTIONS = {api.name: api.rejection for api in PROBED_APIS}
 _BACKEND = re.compile(r"[\w.:-]{1,256}", re.ASCII)
 _BACKEND_PROGRAMS = {
     "ceilometer": "ceilometer-api",
@@ -109,7 +112,7 @@ class HealthSample:
         healthy: Maps each working item to a value, such as a process ID, that stays the same while the item is stable.
         unhealthy: The items that are not working, although their supervisor (such as Pacemaker) expects them to work on
             this node.
-        checked: The titles of the checks that ran and found at least one item.
+        checked: The titles of the checks that ran and found at least one healthy item.
         unchecked: The reason why a check could not run, keyed by the check's title. Checks for software that is not
             installed on the node are omitted.
         unstable: The items that appeared, disappeared or changed their value in ``healthy`` between samples. Only set
@@ -121,6 +124,8 @@ class HealthSample:
         listed_kinds: Contains ``router`` if the checks could list all routers that are assigned to this node, and
             ``dhcp`` if they could list all of its DHCP servers. Only then does a missing item prove that it is no
             longer assigned to the node.
+        age: The number of seconds since any daemon on the node last started. It is 0 if unknown.
+        uptime: The number of seconds since the node booted. It is infinite if unknown.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)
@@ -132,6 +137,18 @@ class HealthSample:
     unmanaged: frozenset[str] = frozenset()
     reasons: Mapping[str, str] = field(default_factory=dict)
     listed_kinds: frozenset[str] = frozenset()
+    age: float = field(default=0, compare=False)
+    uptime: float = field(default=math.inf, compare=False)
+
+    @property
+    def broken(self) -> frozenset[str]:
+        """The items that are unhealthy, or whose probe had no clear result."""
+        return self.unhealthy.union(self.reasons)
+
+    def list_probed(self, programs: Collection[str]) -> frozenset[str]:
+        """Return the API, database and volume backend items of the given programs, whether healthy or not (U43)."""
+        items = self.broken.union(self.healthy)
+        return frozenset(item for item in items if is_own_probe(item) and get_program(item) in programs)
 
     def list_unassigned(self, items: Iterable[str]) -> frozenset[str]:
         """Return the routers and DHCP servers in ``items`` that are no longer assigned to this node (U43).
@@ -197,46 +214,35 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
         NodeError: A required check failed.
         ValueError: An output is malformed.
     """
-    healthy: dict[str, str] = {}
-    unhealthy: set[str] = set()
-    stopped: set[str] = set()
-    unmanaged: set[str] = set()
-    reasons: dict[str, str] = {}
-    listed_kinds: set[str] = set()
-    checked: list[str] = []
-    unchecked: dict[str, str] = {}
-    for check in CHECKS:
-        output = outputs[check.name]
-        if failure := describe_command_failure(output):
-            if check.is_required:
-                raise NodeError(failure)
-            unchecked[check.title] = failure
-            unhealthy |= check.unhealthy_on_failure
-        elif output.stdout or check.is_required:
-            result = check.parse(split_lines(output.stdout))
-            healthy |= result.healthy
-            unhealthy |= result.unhealthy
-            stopped |= result.stopped
-            unmanaged |= result.unmanaged
-            unchecked |= result.unchecked
-            reasons |= result.reasons
-            listed_kinds |= result.listed_kinds
-            if not result.unchecked and (result.healthy or result.unhealthy or check.is_required):
-                checked.append(check.title)
+    results = {check.name: _parse_check(check, outputs[check.name]) for check in CHECKS}
+    samples = results.values()
+    healthy = {item: mark for sample in samples for item, mark in sample.healthy.items()}
     # Ignore the RabbitMQ connection of Ironic's nova-compute, because Pacemaker may move that daemon to another
     # controller.
     if "pacemaker:p_nova_compute_ironic" in healthy:
         healthy.pop("rabbitmq:nova-compute", None)
-    return HealthSample(
-        healthy,
-        frozenset(unhealthy),
-        tuple(checked),
-        unchecked,
-        stopped=frozenset(stopped),
-        unmanaged=frozenset(unmanaged),
-        reasons=reasons,
-        listed_kinds=frozenset(listed_kinds),
+    return replace(
+        results["init"],
+        healthy=healthy,
+        unhealthy=frozenset(item for sample in samples for item in sample.unhealthy),
+        checked=tuple(title for sample in samples for title in sample.checked),
+        unchecked={title: reason for sample in samples for title, reason in sample.unchecked.items()},
+        unmanaged=results["pacemaker"].unmanaged,
+        reasons={item: reason for sample in samples for item, reason in sample.reasons.items()},
+        listed_kinds=results["networks"].listed_kinds,
     )
+
+
+def _parse_check(check: Check, output: CommandOutput) -> HealthSample:
+    if failure := describe_command_failure(output):
+        if check.is_required:
+            raise NodeError(failure)
+        return HealthSample(unhealthy=check.unhealthy_on_failure, unchecked={check.title: failure})
+    if not (output.stdout or check.is_required):
+        return HealthSample()
+    sample = check.parse(split_lines(output.stdout))
+    has_passed = not sample.unchecked and (sample.healthy or check.is_required)
+    return replace(sample, checked=(check.title,)) if has_passed else sample
 
 
 def list_apache_programs(lines: list[str]) -> set[str]:
@@ -259,9 +265,16 @@ def _parse_init(lines: list[str]) -> HealthSample:
         return HealthSample(unchecked={"services": "neither Upstart nor systemd was found"})
     if lines[:1] not in (["systemd"], ["upstart"]):
         raise ValueError("the output does not start with the name of the init system")
-    stopped = frozenset(line.removeprefix(_STOPPED) for line in lines if line.startswith(_STOPPED))
-    running = _group_numbers([line for line in lines[1:] if not line.startswith(_STOPPED)])
-    return HealthSample({name: str(pids[0]) for name, pids in running.items()}, stopped=stopped.difference(running))
+    facts = [match for line in lines if (match := _INIT_FACT.fullmatch(line))]
+    running = _group_numbers([line for line in lines[1:] if not _INIT_FACT.fullmatch(line)])
+    stopped = frozenset(fact["value"] for fact in facts if fact["name"] == "stopped").difference(running)
+    seconds = {fact["name"]: float(fact["value"]) for fact in facts if fact["name"] != "stopped"}
+    return HealthSample(
+        {name: str(pids[0]) for name, pids in running.items()},
+        stopped=stopped,
+        age=seconds.get("age", 0),
+        uptime=seconds.get("uptime", math.inf),
+    )
 
 
 def _parse_pacemaker(lines: list[str]) -> HealthSample:
@@ -360,19 +373,6 @@ def _parse_mongodb(lines: list[str]) -> HealthSample:
     return HealthSample(unhealthy=frozenset({_MONGODB_MEMBER}))
 
 
-def _parse_apis(lines: list[str]) -> HealthSample:
-    healthy, unhealthy, reasons = {}, set(), {}
-    for name, statuses in _group_numbers(lines).items():
-        item, status = f"api:{name}", max(statuses)
-        if status == _API_REJECTIONS.get(name):
-            healthy[item] = ""
-        else:
-            reasons[item] = f"HTTP {status}" if status else "no response"
-            if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-                unhealthy.add(item)
-    return HealthSample(healthy, frozenset(unhealthy), reasons=reasons)
-
-
 def _parse_probe_results(lines: list[str]) -> HealthSample:
     results = match_lines(_PROBE_RESULT, [sanitize_line(line) for line in lines])
     reasons = {result["item"]: result["reason"] for result in results if result["reason"]}
@@ -404,13 +404,13 @@ CHECKS = (
     ),
     Check("quorum", "quorum settings", _parse_quorum),
     Check("haproxy", "HAProxy backends", _parse_haproxy, lambda node_id: [node_id]),
-    Check("apache", "Apache applications", _parse_apache, lambda _: [str(_REQUEST_SECONDS)]),
+    Check("apache", "Apache applications", _parse_apache, lambda _: [_PROBE_SECONDS]),
     Check("rabbitmq", "connections to RabbitMQ", _parse_rabbitmq, lambda _: _CONNECTED_PROGRAMS),
     Check("ceph", "Ceph daemons", _parse_ceph, unhealthy_on_failure=frozenset({"ceph:connection"})),
     Check("mongodb", "MongoDB replicas", _parse_mongodb, unhealthy_on_failure=frozenset({_MONGODB_MEMBER})),
-    Check("apis", "APIs", _parse_apis, lambda _: [str(_REQUEST_SECONDS), _API_TABLE]),
-    Check("databases", "database credentials", _parse_probe_results, lambda _: DATABASE_PROGRAMS),
-    Check("networks", "routers and DHCP servers", _parse_probe_results),
-    Check("volumes", "volume backends", _parse_probe_results),
+    Check("apis", "APIs", _parse_probe_results, lambda _: [_PROBE_SECONDS, _API_TABLE]),
+    Check("databases", "database credentials", _parse_probe_results, lambda _: [_PROBE_SECONDS, *DATABASE_PROGRAMS]),
+    Check("networks", "routers and DHCP servers", _parse_probe_results, lambda _: [_PROBE_SECONDS]),
+    Check("volumes", "volume backends", _parse_probe_results, lambda _: [_PROBE_SECONDS]),
     Check("galera", "Galera members", _parse_galera, unhealthy_on_failure=frozenset({GALERA_ITEM})),
 )

@@ -81,6 +81,11 @@ def get_item_kind(item: str) -> str:
     return kind if separator else ""
 
 
+def is_own_probe(item: str) -> bool:
+    """Return whether a health item shows if a daemon can do its work: an API, a database or a volume backend."""
+    return get_item_kind(item) in {"api", "database", "volume"}
+
+
 def is_hosted(item: str) -> bool:
     """Return whether a health item is a router or a DHCP server."""
     return get_item_kind(item) in HOSTING_AGENTS

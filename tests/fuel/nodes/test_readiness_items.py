@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import json
 import re
+import shutil
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -92,19 +93,41 @@ def test_no_made_up_name_is_used_twice(shell: RootedShell, name: str) -> None:
     assert len(set(re.findall(rb"configdb-sync-probe-\w+", b" ".join(server.requests)))) == 2
 
 
-def test_recorded_statuses_tell_healthy_apis_from_broken_ones() -> None:
+def probe_status(shell: RootedShell, name: str, status: int | str) -> HealthSample:
+    with run_server(f"HTTP/1.0 {status} Text\r\nContent-Length: 0\r\n\r\n".encode()) as server:
+        return probe_api(shell, name, server.url)
+
+
+@pytest.mark.slow
+def test_recorded_statuses_tell_healthy_apis_from_broken_ones(shell: RootedShell) -> None:
     rows = csv.DictReader(read_recording("services/invalid-login-statuses.tsv").splitlines(), delimiter="\t")
     for row in rows:
-        sample = parse(apis=f"{row['status']} {row['service'].replace('keystone', 'keystone-main')}")
+        sample = probe_status(shell, row["service"].replace("keystone", "keystone-main"), row["status"])
         is_healthy = row["state"] == "healthy"
         assert (bool(sample.healthy), bool(sample.unhealthy)) == (is_healthy, not is_healthy)
 
 
-@pytest.mark.parametrize("status", [0, 200, 404, 413])
-def test_api_that_does_not_refuse_the_credentials_is_not_healthy(status: int) -> None:
-    sample = parse(apis=f"{status} nova-api")
-    assert not sample.healthy
-    assert "api:nova-api" in sample.reasons
+@pytest.mark.parametrize(("status", "reason"), [("invalid", "no response"), (200, "HTTP 200")])
+def test_api_that_does_not_refuse_the_credentials_is_not_healthy(shell: RootedShell, status: int, reason: str) -> None:
+    sample = probe_status(shell, "nova-api", status)
+    assert (sample.healthy, sample.unhealthy, sample.reasons) == ({}, frozenset(), {"api:nova-api": reason})
+
+
+def test_check_whose_items_are_all_down_is_not_reported_as_done() -> None:
+    assert parse(volumes="down volume:new its driver has failed to start").checked == ("services",)
+
+
+def test_sample_has_the_ages_of_the_youngest_daemon_and_of_the_init_system(shell: RootedShell) -> None:
+    shutil.rmtree(shell.root / "proc/1")
+    shell.processes.add(1, "root", "/sbin/init", parent=0, age=9000)
+    shell.processes.add(7, "root", "sshd", age=500)
+    shell.processes.add(8, "nobody", "dnsmasq", age=2)
+    shell.processes.add(9, "root", "sshd: root", parent=7, age=1)
+    shell.install_upstart({"ssh": 7})
+    sample = take_sample(shell)
+    assert (sample.age, sample.uptime) == pytest.approx((500, 9000), abs=1)
+    shell.processes.add(10, "heat", "heat-engine", age=30)  # Pacemaker's daemons have no job.
+    assert take_sample(shell).age == pytest.approx(30, abs=1)
 
 
 def test_each_api_behind_fuels_haproxy_is_probed() -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 
@@ -95,8 +96,10 @@ def test_router_needs_its_namespace_and_interfaces_until_it_is_deleted(node: Con
     assert node.check_health().list_unassigned({"router:r"}) == {"router:r"}
     node.write(path, DATABASE.replace("service:", "stranger:"))
     assert not node.check_health().list_unassigned({"router:r"}), "a failed query proves no deletion"
+    assert "cannot query" in read_states(node, "router")["*"]
+    assert read_states(node, "bridge") == {"external": "up"}
     node.write(path, "[DEFAULT]\nagent_mode = dvr\n")
-    assert "routers and DHCP servers" not in node.check_health().unchecked
+    assert read_states(node, "router") == {}
 
 
 @pytest.mark.needs("dnsmasq")
@@ -139,7 +142,22 @@ def test_each_database_of_a_daemon_is_tried_as_the_services_user(node: Container
         assert expected in read_states(node, "database")["nova-api"]
     node.write(path, DATABASE)
     node.run(f"chmod 600 {path}")
-    assert read_states(node, "database") == {}, "U41: only root can read the file"
+    assert "the probe failed" in read_states(node, "database")["nova-api"], "U41: only root can read the file"
+
+
+def test_failure_of_one_probe_leaves_the_results_of_the_others(node: Container) -> None:
+    paths = [start_daemon(node, program, DATABASE) for program in ("glance-api", "glance-registry", "heat-engine")]
+    node.write(paths[0], f"{DATABASE}a stray line\n")
+    node.write(paths[1], DATABASE.replace(PASSWORD, f"{PASSWORD}x"))
+    states = read_states(node, "database")
+    assert states["glance-api"] == "the probe failed with ConfigFileParseError"
+    assert (states["glance-registry"].startswith("cannot query"), states["heat-engine"]) == (True, "up")
+
+    node.run(f"rm {paths[0]}; mkfifo {paths[0]}")  # Reading it never ends.
+    with mock.patch("configdb_sync.fuel.nodes.health._PROBE_SECONDS", "10"):
+        states = read_states(node, "database")
+    node.run(f"rm {paths[0]}")
+    assert (states["glance-api"], states["heat-engine"]) == ("the probe timed out", "up")
 
 
 def test_galera_member_is_asked_for_its_own_state(node: Container) -> None:

@@ -296,13 +296,27 @@ def list_connections(layout, daemons):
             yield inodes[target], daemon.program
 
 
+def measure_ages(layout, jobs):
+    """Yield ``("age", SECONDS)`` for the youngest daemon, and ``("uptime", SECONDS)`` for the init system."""
+    processes, now = read_processes(layout, os.listdir(layout["proc"])), time.time()
+    job_pids, service_uids = {job.pid for job in jobs}, find_users(layout["services"])
+    start_times = [
+        process.started
+        for process in processes.values()
+        if process.pid in job_pids or (process.parent_pid == 1 and process.uid in service_uids)
+    ]
+    yield "age", max(0, int(now - max(start_times or [now])))
+    yield "uptime", max(0, int(now - processes[1].started))
+
+
 def answer_query(layout, query, programs):
     """Run one of the queries that are documented in ``daemons.sh``.
 
     Return (process ID, name) pairs. The ``connections`` query returns socket inodes instead of process IDs.
     """
     if query == "jobs":
-        return [(job.pid, job.name) for job in list_jobs(layout) if job.is_running]
+        jobs = list_jobs(layout)
+        return [(job.pid, job.name) for job in jobs if job.is_running] + list(measure_ages(layout, jobs))
     if query == "apache":
         pid = find_apache(layout)
         return [(pid, "apache2")] if pid else []

@@ -3,7 +3,7 @@
 # $node_layout.
 
 # Print lines of "NUMBER NAME". The arguments are one of these queries:
-#   jobs                      the main process of each running job, or 0 if it has none
+#   jobs                      the main process of each running job, or 0 if it has none, and the "age" and "uptime" lines
 #   apache                    Apache's main process
 #   processes PROGRAM...      the main process of each daemon, the oldest first
 #   connections PROGRAM...    0 for each daemon, and the inode of each of its connections to a broker

@@ -1,5 +1,6 @@
 # Print the name of the init system, and then "PID NAME" for each running service. The PID is 0 if it is unknown.
-# One-shot jobs are omitted. Then print "stopped NAME" for each service that is neither running nor starting.
+# One-shot jobs are omitted. Then print "age SECONDS" for the youngest daemon, "uptime SECONDS" for the init system, and
+# "stopped NAME" for each service that is neither running nor starting.
 if has_systemd; then
     echo systemd
     query_daemons jobs || exit 1

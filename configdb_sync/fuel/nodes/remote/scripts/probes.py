@@ -4,6 +4,9 @@ This module runs on a node, under Python 2.7 or 3. Each probe is called by a ``h
 its output. The probes do not change anything or log in to OpenStack. ``docs/design/readiness.md`` explains their
 design.
 
+Each probe runs in its own process. If it crashes or exceeds its time limit, its result is ``unknown ITEM REASON``, and
+the other probes are not affected.
+
 Configuration files, logs and databases are read only in a child process that has permanently switched to the service's
 user. Reading them as root would be unsafe, because that user controls the files, and a database URL can make a client
 library load code.
@@ -17,6 +20,7 @@ import json
 import os
 import pwd
 import re
+import signal
 import socket
 import struct
 import sys
@@ -27,9 +31,9 @@ from read_files import list_config_paths
 from texts import RefusalError, decode, encode
 
 try:
-    from http.client import HTTPConnection, HTTPException
+    from http.client import INTERNAL_SERVER_ERROR, HTTPConnection, HTTPException
 except ImportError:
-    from httplib import HTTPConnection, HTTPException
+    from httplib import INTERNAL_SERVER_ERROR, HTTPConnection, HTTPException
 
 CLONE_NEWNET = 0x40000000
 TCP_LISTEN = "0A"
@@ -64,6 +68,12 @@ BACKEND_ERROR = re.compile(
 
 LocalSocket = collections.namedtuple("LocalSocket", "address port state uid")
 NetworkNamespace = collections.namedtuple("NetworkNamespace", "interfaces udp_ports")
+
+Probe = collections.namedtuple("Probe", "item user run")
+"""A probe to run. ``run`` yields the output lines, after switching to the system user ``user`` unless that is None.
+
+``item`` is the health item to report if the probe fails. It ends in ``*`` if only the probe could list its items.
+"""
 
 
 def list_sockets(layout, protocol):
@@ -174,8 +184,8 @@ def find_daemons(layout, programs):
     return [daemon for daemon in daemons if daemon.program in programs]
 
 
-def probe_api(api, address, seconds):
-    """Send invalid credentials to an API, and yield an output line with the HTTP status, or 0 for no response.
+def probe_api(api, address):
+    """Send invalid credentials to an API, and yield a status line.
 
     An API must log in to Keystone before it can reject a token, so a rejection shows that its own credentials work.
     """
@@ -190,29 +200,29 @@ def probe_api(api, address, seconds):
         method, body, headers = "GET", None, {"X-Auth-Token": name, "X-Auth-User": name}
     headers["User-Agent"] = "configdb-sync-probe"
     try:
-        with contextlib.closing(HTTPConnection(address, api["port"], timeout=seconds)) as connection:
+        with contextlib.closing(HTTPConnection(address, api["port"])) as connection:
             connection.request(method, api["path"], body, headers)
             response = connection.getresponse()
             response.read(65536)  # The server logs a traceback if the response is not read.
-        status = response.status
     except (EnvironmentError, HTTPException):
-        status = 0
-    yield "%d %s" % (status, api["name"])
+        raise RefusalError("no response")
+    if response.status == api["rejection"]:
+        yield "up api:" + api["name"]
+    else:
+        state = "down" if response.status >= INTERNAL_SERVER_ERROR else "unknown"
+        yield "%s api:%s HTTP %d" % (state, api["name"], response.status)
 
 
-def plan_apis(layout, seconds, apis):
-    """Yield a probe for each API that is listening on this node, as a (system user, function) pair.
-
-    The user is always None, because an HTTP probe does not need to switch users. ``apis`` is a JSON list of
-    ``ProbedApi`` objects.
-    """
+def plan_apis(layout, apis):
+    """Yield a probe for each API that is listening on this node. ``apis`` is a JSON list of ``ProbedApi`` objects."""
     listeners = [entry for entry in list_sockets(layout, "tcp") if entry.state == TCP_LISTEN]
     for api in json.loads(apis):
         service_uids = find_users([api["user"]])
         for listener in listeners if service_uids else ():
             # Check the socket's owner. Otherwise any user could make a rollout fail by listening on a free port.
             if listener.port == api["port"] and (listener.uid == 0 or listener.uid in service_uids):
-                yield None, functools.partial(probe_api, api, format_address(listener.address), int(seconds))
+                address = format_address(listener.address)
+                yield Probe("api:" + api["name"], None, functools.partial(probe_api, api, address))
                 break
 
 
@@ -231,9 +241,10 @@ def probe_databases(daemon, layout):
 
 
 def plan_databases(layout, *programs):
-    """Yield a database probe for each running daemon in ``programs``, as a (system user, function) pair."""
+    """Yield a database probe for each running daemon in ``programs``."""
     for daemon in find_daemons(layout, programs):
-        yield get_service(daemon), functools.partial(probe_databases, daemon, layout)
+        run = functools.partial(probe_databases, daemon, layout)
+        yield Probe("database:" + daemon.program, get_service(daemon), run)
 
 
 def probe_routers(daemon, layout, namespaces):
@@ -252,7 +263,6 @@ def probe_routers(daemon, layout, namespaces):
     ports_by_router = collections.defaultdict(set)
     for router_id, port_id in config.query(ROUTERS_QUERY, host=config.host):
         ports_by_router[router_id].update([port_id[:PORT_ID_LENGTH]] if port_id else [])
-    yield "listed router"
     for router_id, ports in ports_by_router.items():
         names = [name for name in ("qrouter-" + router_id, "snat-" + router_id) if name in namespaces]
         plugged = {interface.partition("-")[2] for name in names for interface in namespaces[name].interfaces}
@@ -262,28 +272,29 @@ def probe_routers(daemon, layout, namespaces):
             yield "down router:%s one of its interfaces is missing" % router_id
         else:
             yield "up router:" + router_id
+    yield "listed router"
 
 
 def probe_dhcp_servers(daemon, layout, namespaces):
     """Yield status lines for the networks that Neutron has assigned to a DHCP agent."""
     config = DaemonConfig(daemon, layout)
-    rows = config.query(NETWORKS_QUERY, host=config.host)
-    yield "listed dhcp"
-    for (network_id,) in rows:
+    for (network_id,) in config.query(NETWORKS_QUERY, host=config.host):
         namespace = namespaces.get("qdhcp-" + network_id)
         if namespace and namespace.udp_ports & DNSMASQ_PORTS:
             yield "up dhcp:" + network_id
         else:
             yield "down dhcp:%s dnsmasq is not running" % network_id
+    yield "listed dhcp"
 
 
 def plan_networks(layout):
-    """Yield a probe for each Neutron L3 or DHCP agent, as a (system user, function) pair."""
-    probes = {"neutron-l3-agent": probe_routers, "neutron-dhcp-agent": probe_dhcp_servers}
+    """Yield a probe for each Neutron L3 or DHCP agent."""
+    probes = {"neutron-l3-agent": ("router:*", probe_routers), "neutron-dhcp-agent": ("dhcp:*", probe_dhcp_servers)}
     agents = find_daemons(layout, probes)
     namespaces = read_namespaces(layout) if agents else {}
     for agent in agents:
-        yield "neutron", functools.partial(probes[agent.program], agent, layout, namespaces)
+        item, function = probes[agent.program]
+        yield Probe(item, "neutron", functools.partial(function, agent, layout, namespaces))
 
 
 def list_failed_backends(daemon, log_paths):
@@ -329,53 +340,60 @@ def probe_backends(daemon, layout, log_paths):
 
 
 def plan_volumes(layout):
-    """Yield a probe for each ``cinder-volume`` daemon, as a (system user, function) pair.
-
-    With VMware, a node runs several of these daemons.
-    """
+    """Yield a probe for each ``cinder-volume`` daemon. With VMware, a node runs several of these daemons."""
     for daemon in find_daemons(layout, ["cinder-volume"]):
         log_paths = {path for path in list_open_files(layout, daemon.process.pid) if path.endswith(".log")}
-        yield "cinder", functools.partial(probe_backends, daemon, layout, log_paths)
+        yield Probe("volume:*", "cinder", functools.partial(probe_backends, daemon, layout, log_paths))
 
 
-def run_probe(user, probe):
-    """Switch to ``user`` if it is given, run a probe and print its output. Return the exit code."""
+def print_line(line):
+    """Print a line in a single write, so that concurrent probes do not mix their output."""
+    os.write(1, encode(line + "\n"))
+
+
+def run_probe(probe, seconds):
+    """Run a probe in this process, and print its output. After ``seconds``, a signal terminates the process."""
+    # A signal handler would not do, because Python cannot run it while a database library is waiting.
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(seconds)
     try:
-        if user and os.geteuid() == 0:
-            account = pwd.getpwnam(user)
-            os.initgroups(user, account.pw_gid)
+        if probe.user and os.geteuid() == 0:
+            account = pwd.getpwnam(probe.user)
+            os.initgroups(probe.user, account.pw_gid)
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
-        for line in probe():
-            os.write(1, encode(line + "\n"))  # Write whole lines, so that concurrent probes do not mix their output.
-    except Exception as error:
-        message = str(error) if isinstance(error, RefusalError) else "the probe failed with " + type(error).__name__
-        os.write(2, encode(message + "\n"))
-        return 1
-    return 0
+        for line in probe.run():
+            print_line(line)
+    except (Exception, SystemExit) as error:
+        reason = str(error) if isinstance(error, RefusalError) else "the probe failed with " + type(error).__name__
+        print_line("unknown %s %s" % (probe.item, reason))
 
 
 def main():
     """Run probes in parallel.
 
-    The command-line arguments are the result of ``build_node_layout``, the kind of probe, and the probe's own
-    arguments.
+    The command-line arguments are the result of ``build_node_layout``, the kind of probe, the time limit in seconds,
+    and the probe's own arguments.
     """
-    layout, kind = json.loads(sys.argv[1]), sys.argv[2]
+    layout, kind, deadline = json.loads(sys.argv[1]), sys.argv[2], time.time() + int(sys.argv[3])
     plan = {"apis": plan_apis, "databases": plan_databases, "networks": plan_networks, "volumes": plan_volumes}[kind]
     try:
-        probes = list(plan(layout, *sys.argv[3:]))
-        if any(user for user, _ in probes):
+        probes = list(plan(layout, *sys.argv[4:]))
+        if any(probe.user for probe in probes):
             # These imports take most of the run time, so do them once before forking.
             for module in ("oslo_config.cfg", "sqlalchemy", "sqlalchemy.dialects.mysql"):
                 __import__(module)
     except (RefusalError, ImportError) as error:
         sys.exit(str(error))
-    pids = []
-    for user, probe in probes:
+    probes_by_pid = {}
+    for probe in probes:
         pid = os.fork()
         if not pid:
-            os._exit(run_probe(user, probe))
-        pids.append(pid)
-    statuses = [os.waitpid(pid, 0)[1] for pid in pids]
-    sys.exit(1 if any(statuses) else 0)
+            run_probe(probe, max(1, int(deadline - time.time())))
+            os._exit(0)
+        probes_by_pid[pid] = probe
+    for pid, probe in probes_by_pid.items():
+        status = os.waitpid(pid, 0)[1]
+        if status:
+            reason = "timed out" if os.WTERMSIG(status) == signal.SIGALRM else "crashed"
+            print_line("unknown %s the probe %s" % (probe.item, reason))
