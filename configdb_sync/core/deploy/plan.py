@@ -13,6 +13,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.option_consumers import list_affected_programs
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.desired_options import DesiredOption
 from configdb_sync.core.overrides.rules import FailedValue
@@ -273,6 +275,11 @@ class NodeChanges:
     edits: tuple[ManualEdit, ...] = ()
 
     @property
+    def is_started(self) -> bool:
+        """Whether the node may already run with a change that has not passed its checks there."""
+        return self.condition.has_unchecked_lines or any(key.was_read and not key.was_deployed for key in self.keys)
+
+    @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:
         """The option values that the configuration files must contain after the node is deployed."""
         return {**self.reverted_options, **{option: desired.texts for option, desired in self.desired_options.items()}}
@@ -306,6 +313,17 @@ class Batch:
         """The changed options that belong to a known configuration file, by node ID."""
         return {node_id: {name for key in keys for name in key.known_options} for node_id, keys in self.keys.items()}
 
+    def list_programs(self, node_id: str) -> set[str]:
+        """Return the programs that may use the service options that change on a node."""
+        options = (option for key in self.keys[node_id] for option in key.known_options)
+        return {program for option in options for program in list_affected_programs(*option)}
+
+    @property
+    def projects(self) -> list[str]:
+        """The services whose options change, such as ``nova``."""
+        options = (option for node_options in self.known_options.values() for option in node_options)
+        return sorted({OPTION_FILES[option.resource_type].project for option in options})
+
     @property
     def node_ids(self) -> list[str]:
         """The nodes, in natural order."""
@@ -334,6 +352,7 @@ class RolloutPlan(NoTruthValue):
             failed, all planned nodes count.
         restarts: The daemons that will restart to read changed options, by node ID (U40). Nodes that could not be
             queried are omitted.
+        starts: The daemons that Fuel's tasks will start if they are stopped, by node ID.
         interruptions: Warnings about effects that cloud users may notice even if the rollout succeeds.
         warnings: All other warnings.
         settled: The keys that do not need a batch, because the daemons already run with their values (U40).
@@ -360,6 +379,7 @@ class RolloutPlan(NoTruthValue):
     is_retry: bool = False
     repair_ids: frozenset[str] = frozenset()
     restarts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    starts: Mapping[str, frozenset[str]] = field(default_factory=dict)
     interruptions: tuple[str, ...] = ()
     settled: Batch = field(default_factory=lambda: Batch({}))
     values: Mapping[str, tuple[PlannedValue, ...]] = field(default_factory=dict)

@@ -71,7 +71,7 @@ def test_crash_with_another_cause_is_named_but_fails_no_batch(controllers: Memor
     controllers.override(OPTION, 60, "123")
     report = controllers.deploy(redeploy=redeploy)
     assert (report.exit_code, report.has_unchecked) == (ExitCode.OK, True)
-    assert any(f"both before and after the batch: {SCHEDULER}" in note for note in report.notes)
+    assert f"{SCHEDULER}, which was already unstable (nodes 1, 2, 3)" in report.not_checked
 
 
 def test_peer_that_keeps_crashing_cannot_stand_in(controllers: MemoryCloud) -> None:
@@ -108,7 +108,9 @@ def test_canary_that_is_repaired_lets_the_others_follow(computes: MemoryCloud) -
     assert computes.deploy().deployed_ids == ("1", "2", "3")
 
 
-def test_healthy_controllers_are_watched_once_before_all_their_batches(controllers: MemoryCloud) -> None:
+def test_young_controllers_are_watched_once_before_all_their_batches(controllers: MemoryCloud) -> None:
+    for node in controllers.nodes.values():
+        node.age = 0
     controllers.override(OPTION, 60, "123")
     controllers.deploy()
     assert controllers.clock.elapsed == (1 + 3) * SETTLE_SECONDS

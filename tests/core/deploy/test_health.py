@@ -12,7 +12,7 @@ from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeCondition
 from configdb_sync.core.deploy.report import DegradedClusterError
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, PAUSE_SECONDS, HealthMonitor
-from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
+from configdb_sync.core.deploy.verify.stability import PROVEN_AGE_SECONDS, SETTLE_SECONDS
 from configdb_sync.errors import NodeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 from tests.support.clocks import ManualClock
@@ -90,9 +90,9 @@ class TestFindStopped:
         bus.nodes["1"].starting = {SERVICE} if is_starting else set()
         clock = ManualClock()
         monitor = HealthMonitor(bus.services, clock)
-        (error,) = monitor.describe_stopped(monitor.find_stopped({"1": ITEMS}, "1"))
+        (error,) = monitor.describe_stopped(monitor.find_stopped({"1": ITEMS}, "1"), Batch({}))
         assert clock.elapsed == MAX_WAIT_SECONDS if is_starting else clock.elapsed < SETTLE_SECONDS
-        assert ("more than 150 seconds, increase `health_timeout`" in str(error.hint)) == is_starting
+        assert ("the `health_timeout` of 150 s" in error.message) == is_starting
 
     def test_time_counts_only_from_the_first_reply(self, bus: ServiceBus) -> None:
         bus.nodes["1"].is_reachable = False
@@ -152,10 +152,15 @@ class TestInterruptedWait:
 
 
 class TestRollout:
-    def test_only_the_first_batch_waits_for_its_baseline(self, computes: MemoryCloud) -> None:
+    @pytest.mark.parametrize(("age", "wait_count"), [(PROVEN_AGE_SECONDS - 1, 1), (PROVEN_AGE_SECONDS, 0)])
+    def test_only_young_daemons_are_watched_before_the_first_batch(
+        self, computes: MemoryCloud, age: int, wait_count: int
+    ) -> None:
+        for node in computes.nodes.values():
+            node.age = age
         computes.override(OPTION, 60, "123")
         report = computes.deploy()
-        assert computes.clock.elapsed == (1 + len(report.plan.batches)) * SETTLE_SECONDS
+        assert computes.clock.elapsed == (wait_count + len(report.plan.batches)) * SETTLE_SECONDS
 
     def test_time_before_the_confirmation_counts_for_the_baseline(self, computes: MemoryCloud) -> None:
         def confirm_slowly(_: object) -> bool:
@@ -223,6 +228,20 @@ class TestCheckPeers:
 
 
 class TestRecheckOutages:
+    @pytest.fixture(autouse=True)
+    def _restart(self, computes: MemoryCloud) -> None:
+        for node in computes.nodes.values():
+            node.restart(SERVICE)
+
+    def test_old_daemon_does_not_vouch_for_its_connection(self, computes: MemoryCloud) -> None:
+        node, item = computes.nodes["1"], f"rabbitmq:{SERVICE}"
+        node.age, node.items = 3600, {item}
+        journal = computes.transactions.journal
+        journal.save(JournalEntry(stopped_services={"1": frozenset({SERVICE, item})}))
+        monitor = HealthMonitor(computes.bus.services, EventClock(action=lambda: node.broken_items.add(item)))
+        monitor.recheck_outages(journal, {"1": True})
+        assert journal.load().stopped_services == {"1": {item}}
+
     def test_outage_ends_only_once_the_service_has_stayed_up(self, computes: MemoryCloud) -> None:
         def fail() -> None:
             computes.nodes["2"].restart(SERVICE)

@@ -8,9 +8,10 @@ import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import DegradedClusterError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
-from configdb_sync.core.deploy.verify.stability import ERROR_SECONDS, SETTLE_SECONDS
+from configdb_sync.core.deploy.verify.stability import ERROR_SECONDS
 from configdb_sync.fuel.nodes.health import get_program
 from configdb_sync.fuel.nodes.readiness import GALERA_ITEM
 from tests.core.deploy.memory_cloud import OPTION, SERVICE, BeforeBatch, MemoryCloud
@@ -94,7 +95,7 @@ class TestSteadyError:
     )
     def test_fails_early(self, controllers: MemoryCloud, monitor: HealthMonitor, items: set[str]) -> None:
         controllers.nodes["1"].items = controllers.nodes["1"].broken_items = items
-        (error,) = monitor.describe_stopped(monitor.find_stopped({"1": frozenset(items)}, "1"))
+        (error,) = monitor.describe_stopped(monitor.find_stopped({"1": frozenset(items)}, "1"), Batch({}))
         assert controllers.clock.elapsed == ERROR_SECONDS
         assert "health_timeout" not in str(error.hint)
 
@@ -125,7 +126,7 @@ class TestHostedItem:
     ) -> None:
         schedule(controllers, 40, controllers.nodes["1"].items.clear)
         assert monitor.find_stopped(baseline, "1") == {}
-        note = f"{get_program(item)} was not checked, because Neutron has assigned nothing to it"
+        note = f"{get_program(item)}, to which Neutron has assigned nothing"
         assert monitor.unchecked == [("1", note)]
 
     @pytest.mark.parametrize("works", [True, False])
@@ -160,7 +161,7 @@ class TestHostedItem:
     def test_that_a_user_breaks_does_not_roll_back_another_service(self, controllers: MemoryCloud, item: str) -> None:
         add_item(controllers, item)
         controllers.override(OPTION, 5, "1")
-        schedule(controllers, SETTLE_SECONDS + 5, lambda: controllers.nodes["1"].broken_items.add(item))
+        schedule(controllers, 5, lambda: controllers.nodes["1"].broken_items.add(item))
         assert controllers.deploy().exit_code == ExitCode.OK
 
     def test_is_not_held_against_an_unverified_quota(self, controllers: MemoryCloud, item: str) -> None:
@@ -193,7 +194,7 @@ class TestHostedItem:
         add_item(controllers, item)
         schedule(controllers, 0, lambda: controllers.nodes["1"].items.add(f"{item}{controllers.clock.elapsed}"))
         monitor.take_baseline("1", {})
-        assert (controllers.clock.elapsed, monitor.unstable["1"]) == (SETTLE_SECONDS, frozenset())
+        assert (controllers.clock.elapsed, monitor.unstable["1"]) == (0, frozenset())
 
     def test_gets_more_time_while_others_keep_coming_back(
         self, controllers: MemoryCloud, monitor: HealthMonitor, item: str
@@ -217,7 +218,7 @@ class TestGalera:
             controllers.deploy()
 
     def test_member_that_keeps_losing_its_sync_is_weak(self, controllers: MemoryCloud) -> None:
-        broken_items = controllers.nodes["3"].broken_items
+        controllers.nodes["3"].age, broken_items = 0, controllers.nodes["3"].broken_items
         schedule(controllers, 0, lambda: broken_items.symmetric_difference_update({GALERA_ITEM}))
         controllers.override("workers", 5, "1")
         with pytest.raises(DegradedClusterError, match=GALERA_ITEM):
@@ -231,5 +232,5 @@ class TestGalera:
     @pytest.mark.parametrize("key", [OPTION, "workers"])
     def test_backup_during_a_batch_does_not_fail_it(self, controllers: MemoryCloud, key: str) -> None:
         controllers.override(key, 5, "1")
-        schedule(controllers, SETTLE_SECONDS + 5, lambda: controllers.nodes["1"].broken_items.add(GALERA_ITEM))
+        schedule(controllers, 5, lambda: controllers.nodes["1"].broken_items.add(GALERA_ITEM))
         assert controllers.deploy().exit_code == ExitCode.OK

@@ -14,7 +14,7 @@ The same job checks existing nodes on which Fuel deployed a change outside a rol
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.names import natural_sort_key
@@ -26,6 +26,7 @@ from configdb_sync.core.deploy.execute.admission import (
     index_digests,
 )
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
+from configdb_sync.core.deploy.execute.shared_steps import list_outages
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
@@ -72,8 +73,7 @@ class NewNodeFinisher:
                 f"Fuel deployed a change outside a rollout, and the change failed {failure.circumstances}",
                 hint="`configdb-sync status` shows the change. Correct it, and run `configdb-sync deploy`",
             )
-        silent_ids = {node_id for node_id, change in self.tracker.list_unverified().items() if not change.is_checked}
-        return sorted(changes.keys() - silent_ids, key=natural_sort_key)
+        return sorted(changes.keys() - self.tracker.list_unchecked().keys(), key=natural_sort_key)
 
     def finish(self, nodes: Mapping[str, NodeChanges]) -> list[str]:
         """Write the service options on new nodes, and restart their services.
@@ -88,7 +88,7 @@ class NewNodeFinisher:
             for node_id, changes in nodes.items()
             if not CONTROL_PLANE.includes(changes.node) and not changes.is_pending
         }
-        batch = Batch({node_id: node_keys for node_id, node_keys in keys.items() if node_keys})
+        batch = Batch({node_id: node_keys for node_id, node_keys in keys.items() if node_keys}, is_direct=True)
         failures = self.services.ensure_options(batch, nodes)
         for error in failures.values():
             _LOG.warning("%s", error)
@@ -122,27 +122,29 @@ class NewNodeFinisher:
             unread = self.services.reload_options(batch)
         except RolloutFailedError as error:
             errors.append(error)
-        stopped = self.health.find_stopped(baseline, batch.node_ids)
+        stopped = self.health.find_stopped(baseline, batch.node_ids, applied=None if errors else batch)
         entry = self.journal.load()
         down = {node_id: items for node_id, items in stopped.items() if isinstance(items, frozenset)}
-        self.journal.replace_stopped(entry, {**entry.stopped_services, **down})
+        outages = list_outages(baseline, down)
+        self.journal.replace_stopped(entry, {**entry.stopped_services, **outages})
         if not errors:
             self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()).keys, unread)
         if failure := build_failure(batch.node_ids, down, self.health.clock.now()):
-            self.change_attempts(build_block_request(failure, self._select_suspects(batch.select(down)), down))
-        if errors := [*self.health.describe_stopped(stopped), *errors]:
+            self.change_attempts(build_block_request(failure, self._select_suspects(batch.select(down), outages), down))
+        if errors := [*self.health.describe_stopped(stopped, batch), *errors]:
             raise errors[0]
 
-    def _select_suspects(self, batch: Batch) -> KeyDigests:
+    def _select_suspects(self, batch: Batch, outage_ids: Collection[str]) -> KeyDigests:
         """Return the keys that probably caused the failure on each node of the batch.
 
         Values that are already deployed on another node are excluded. If that would exclude all of a node's keys, all
-        of them are returned.
+        of them are returned, provided that the restart broke something that had worked (``outage_ids``).
         """
         entries = (entry for keys in self.tracker.list_keys().values() for entry in keys)
         proven = {(entry.key, entry.deployed_digest) for entry in entries}
         suspects = {
-            node_id: [key for key in keys if (key.path, key.digest) not in proven] or keys
+            node_id: [key for key in keys if (key.path, key.digest) not in proven]
+            or (keys if node_id in outage_ids else ())
             for node_id, keys in batch.keys.items()
         }
         return index_digests(suspects)

@@ -49,13 +49,15 @@ class ServiceSupervisor:
         nodes: Access to the services on the nodes, or None if the nodes are local directories.
         may_restart_agents: Whether the operator accepts the traffic loss caused by restarting the L3 and DHCP agents.
         inspector: Inspects options on the nodes. It is shared with the planning step to avoid repeated queries.
-        notes: The actions taken, as ``(node ID, message)`` pairs.
+        actions: The actions taken, as ``(node ID, message)`` pairs.
+        notes: The messages that need the operator's attention, in the same format.
         unchecked: The checks that could not be performed, in the same format.
     """
 
     nodes: NodeServices | None
     may_restart_agents: bool = False
     inspector: OptionInspector | None = None
+    actions: list[tuple[str, str]] = field(default_factory=list)
     notes: list[tuple[str, str]] = field(default_factory=list)
     unchecked: list[tuple[str, str]] = field(default_factory=list)
 
@@ -216,7 +218,7 @@ class ServiceSupervisor:
             if isinstance(health, HealthSample):
                 stopped[node_id] -= {get_program(item) for item in health.healthy if is_daemon(item)}
         for node_id, started in self._restart(self.nodes, stopped).items():
-            self.notes.append((node_id, f"started {format_names(sorted(started))}, which was down"))
+            self.actions.append((node_id, f"started {format_names(sorted(started))}, which was down"))
 
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
         """Restart only the daemons that have not read the changed options. Raises ``RolloutFailedError``.
@@ -254,7 +256,8 @@ class ServiceSupervisor:
         for node_id, restarted in self._restart(nodes, names).items():
             for path, readers in outdated[node_id].items():
                 if readers & restarted:
-                    self.notes.append((node_id, f"restarted {', '.join(sorted(readers & restarted))} to read {path}"))
+                    daemons = ", ".join(sorted(readers & restarted))
+                    self.actions.append((node_id, f"restarted {daemons} to read {path}"))
         after = unwrap_results(self._inspect({node_id: options[node_id] for node_id in names}), "read the options")
         unread_types = {
             node_id: set(self._review_readers(node_id, node_facts, after.get(node_id, node_facts)))

@@ -1,16 +1,19 @@
-"""Warn about stopped daemons that Fuel tasks will start, such as a daemon stopped for maintenance (U37)."""
+"""Warn about daemons that are stopped or unhealthy before a rollout starts or restarts them (U37, U43).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+import shlex
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.core.deploy.plan import NodeChanges, RolloutPlan
-from configdb_sync.errors import BusError
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program
-from configdb_sync.fuel.nodes.services import NodeServices
+from configdb_sync.fuel.nodes.readiness import is_own_probe
 
 STARTED_DAEMONS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "controller": {
@@ -45,27 +48,39 @@ omitted, as are daemons that depend on a setting, such as ``cinder-backup``.
 """
 
 
-def announce_starts(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], services: NodeServices | None) -> RolloutPlan:
-    """Return a copy of the plan that warns about the stopped daemons that Fuel tasks will start.
+def add_health_warnings(
+    plan: RolloutPlan,
+    samples: Mapping[str, HealthSample | NodeError],
+    may_stop: Callable[[str], bool] = lambda _: False,
+) -> RolloutPlan:
+    """Return a copy of the plan that warns about stopped daemons that will start, and probes that already fail.
 
-    ``nodes`` is keyed by node ID. At most one request is sent. Unreachable nodes are ignored, because their batches
-    will fail anyway.
+    ``samples`` contains the current health of the planned nodes, by node ID. Unreachable nodes are ignored, because
+    their batches will fail anyway. ``may_stop`` returns whether the operator has waived a health item.
     """
-    task_ids = [node_id for batch in plan.batches if not batch.is_direct for node_id in batch.node_ids]
-    started = {node_id: daemons for node_id in task_ids if (daemons := set(_iter_started(nodes[node_id])))}
-    if services is None or plan.is_noop or not started:
-        return plan
-    lines = []
-    with suppress(BusError):
-        samples = services.check_health(started)
-        for node_id, daemons in started.items():
-            sample = samples[node_id]
-            if isinstance(sample, HealthSample) and (stopped := _list_stopped(daemons, sample)):
-                lines.append((node_id, f"Fuel's tasks will start these stopped services: {', '.join(stopped)}"))
-    return replace(plan, interruptions=(*plan.interruptions, *group_by_line(lines)))
+    starts, failing_probes = [], []
+    for batch in plan.batches:
+        for node_id in batch.node_ids:
+            sample = samples.get(node_id)
+            if not isinstance(sample, HealthSample):
+                continue
+            if not batch.is_direct and (stopped := _list_stopped(plan.starts[node_id], sample)):
+                starts.append((node_id, f"Fuel's tasks will start these stopped services: {', '.join(stopped)}"))
+            probes = sample.list_probed(batch.list_programs(node_id)) if batch.is_direct else sample.broken
+            if items := sorted(item for item in probes & sample.broken if is_own_probe(item) and not may_stop(item)):
+                message = (
+                    f"already unhealthy: {sample.describe(items)}. A restarted daemon must pass its probes, so unless"
+                    f" this change is the repair, add --allow-stop {shlex.quote(','.join(items))}"
+                )
+                failing_probes.append((node_id, message))
+    return replace(
+        plan,
+        interruptions=(*plan.interruptions, *group_by_line(starts)),
+        warnings=(*group_by_line(failing_probes), *plan.warnings),
+    )
 
 
-def _iter_started(changes: NodeChanges) -> Iterator[str]:
+def iter_started_daemons(changes: NodeChanges) -> Iterator[str]:
     """Yield the daemons that Fuel starts on a node, excluding daemons that the plan already reports as down."""
     announced = set(map(get_program, changes.condition.down))
     for role in filter(changes.node.has_role, STARTED_DAEMONS):
@@ -74,8 +89,8 @@ def _iter_started(changes: NodeChanges) -> Iterator[str]:
                 yield from (daemon for daemon in daemons if daemon not in announced)
 
 
-def _list_stopped(daemons: set[str], sample: HealthSample) -> list[str]:
-    if "services" in sample.unchecked:
+def _list_stopped(daemons: frozenset[str], sample: HealthSample) -> list[str]:
+    if "services" not in sample.checked:
         return []
     running = set(map(get_program, sample.healthy))
     # In some releases, an API runs in Apache (as `cinder_wsgi` or `aodh`), and its init service remains stopped.

@@ -2,7 +2,8 @@
 
 Fuel reports a deployment as successful if all tasks succeed, even if a service is down, so a rollout checks the nodes
 itself. ``fuel.nodes.health`` describes a node as a set of *health items*, such as ``nova-api`` or
-``haproxy:keystone-1``. Every item that was healthy before a batch must be healthy after it.
+``haproxy:keystone-1``. Every item that was healthy before a batch must be healthy after it. A daemon that the batch
+restarts must also pass its own probes, even if it failed them before.
 
 In all of these checks, an item is *healthy* only if it is stable as defined in ``stability``. This module samples the
 nodes repeatedly, and stops waiting as soon as the result is clear.
@@ -12,7 +13,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from configdb_sync.basics.common.clock import Clock
@@ -23,7 +24,9 @@ from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterrup
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeCondition
 from configdb_sync.core.deploy.report import (
+    RETRY_HINT,
     DegradedClusterError,
+    RollbackFailedError,
     RolloutFailedError,
     ServiceStoppedError,
     build_node_error,
@@ -32,7 +35,7 @@ from configdb_sync.core.deploy.report import (
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS, SUSPECT_SETTLE_SECONDS, HealthHistory
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
-from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, HOSTING_AGENTS, get_item_kind, is_hosted
+from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, HOSTING_AGENTS, get_item_kind, is_hosted, is_own_probe
 from configdb_sync.fuel.nodes.services import NodeServices
 
 MAX_WAIT_SECONDS = 150.0
@@ -50,6 +53,7 @@ PAUSE_SECONDS = 2.0
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
 """System services that start and stop on demand, for example when a user logs in. Health checks ignore them."""
 
+_REBOOTED = NodeError("the node rebooted")
 _WITHOUT_BUS = HealthSample(unchecked={"services": "MCollective is required"})
 
 
@@ -104,8 +108,8 @@ class HealthMonitor:
     def begin_watching(self, node_ids: Collection[str]) -> None:
         """Take the first health sample of each node.
 
-        A service must be observed for some time before it is considered stable. Starting early avoids a wait before
-        each batch.
+        A service that has just started must be observed for some time before it is considered stable. Starting early
+        avoids a wait before each batch.
         """
         self._record([node_id for node_id in node_ids if node_id not in self._histories])
 
@@ -126,12 +130,8 @@ class HealthMonitor:
             at_risk = [item for item in health.healthy if _is_at_risk(item, programs)]
             if expected := self.drop_ignored({*at_risk, *down.get(node_id, ())}):
                 baseline[node_id] = expected
-            self.unchecked += [
-                (node_id, f"{title} were not checked: {reason}") for title, reason in health.unchecked.items()
-            ]
+            self.unchecked += [(node_id, f"{title} ({reason})") for title, reason in health.unchecked.items()]
             self.unstable[node_id] = self.drop_ignored(health.unstable - expected)
-            if broken := self.drop_ignored(health.unhealthy.union(health.reasons) - health.unstable - expected):
-                self.unchecked.append((node_id, f"already unhealthy, so not checked: {health.describe(broken)}"))
         return baseline
 
     def take_peer_baseline(
@@ -187,15 +187,14 @@ class HealthMonitor:
             if repaired:
                 self.checked.append((node_id, f"stable again: {format_names(sorted(repaired))}"))
             if items := self.unstable[node_id]:
-                self.unchecked.append(
-                    (node_id, f"unstable both before and after the batch: {format_names(sorted(items))}")
-                )
+                self.unchecked.append((node_id, f"{format_names(sorted(items))}, which was already unstable"))
 
     def find_stopped(
         self,
         expected: Mapping[str, frozenset[str]],
         batch_ids: Collection[str],
         check_interruption: Callable[[], None] | None = None,
+        applied: Batch | None = None,
     ) -> dict[str, frozenset[str] | NodeError]:
         """Wait for the expected health items to become healthy, and return the failures.
 
@@ -207,9 +206,12 @@ class HealthMonitor:
         Args:
             check_interruption: Called regularly during the wait. If it raises ``RolloutInterruptedError``, the items
                 found unhealthy so far are attached to the error.
+            applied: The batch whose change has just been applied. The daemons that it restarted must pass their own
+                probes, even if these are not among the ``expected`` items (U43).
 
         Returns:
-            The unhealthy items by node ID, or a ``NodeError`` for a node that could not be checked.
+            The unhealthy items by node ID. The value is a ``NodeError`` if the result says nothing about the change,
+            because the node stopped responding, or rebooted and has not recovered yet.
         """
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("MCollective is required"))
@@ -221,11 +223,15 @@ class HealthMonitor:
         self._histories.update(histories)
 
         def list_required(node_id: str) -> frozenset[str]:
-            return required[node_id] - self.get_sample(node_id).list_unassigned(required[node_id])
+            sample, items = self.get_sample(node_id), required[node_id]
+            if applied and node_id in applied.keys:
+                items |= self.drop_ignored(_list_due_probes(applied, node_id, samples_before[node_id], sample))
+            return items - sample.list_unassigned(items)
 
         def find_problem(node_id: str) -> frozenset[str] | NodeError:
             history, items = histories[node_id], list_required(node_id)
-            return history.list_failed(items) or history.error or items - history.stable
+            problem = history.list_failed(items) or history.error or items - history.stable
+            return _REBOOTED if problem and history.has_rebooted else problem
 
         def list_awaited(node_id: str) -> frozenset[str] | None:
             history, items = histories[node_id], list_required(node_id)
@@ -248,7 +254,7 @@ class HealthMonitor:
             error.unwell = {
                 node_id: items
                 for node_id, history in histories.items()
-                if not history.is_silent
+                if not (history.is_silent or history.has_rebooted)
                 and (items := history.list_unhealthy(list_required(node_id), is_starting=is_starting))
             }
             raise
@@ -258,39 +264,60 @@ class HealthMonitor:
                 stopped[node_id] = problem
             elif node_id in batch_ids:  # Nodes outside the batch are only partially checked.
                 self.checked.append((node_id, ", ".join(history.latest.checked)))
-                self.unchecked += [
-                    (node_id, f"{agent} was not checked, because Neutron has assigned nothing to it")
-                    for agent in _list_idle_agents(samples_before[node_id], history.latest)
-                ]
+                self.unchecked += [(node_id, text) for text in self._list_gaps(node_id, samples_before[node_id])]
         return stopped
 
+    def _list_gaps(self, node_id: str, before: HealthSample) -> Iterator[str]:
+        """Yield descriptions of the items that a node was not required to pass."""
+        after = self.get_sample(node_id)
+        items = {*before.healthy, *before.broken, *after.broken}
+        if waived := {item for item in items if _matches(item, self.allowed_stops)}:
+            yield f"{after.describe(waived)}, because of --allow-stop"
+        already_broken = after.broken & before.broken if before.healthy else after.broken
+        if broken := self.drop_ignored(already_broken) - self.unstable.get(node_id, frozenset()):
+            yield f"{after.describe(broken)}, which was already unhealthy"
+        yield from (f"{agent}, to which Neutron has assigned nothing" for agent in _list_idle_agents(before, after))
+
+    def passes_probes(self, node_id: str) -> bool:
+        """Return whether a node responds now, and none of its API, database and volume backend probes fails."""
+        sample = self._sample([node_id])[node_id]
+        return isinstance(sample, HealthSample) and not any(map(is_own_probe, self.drop_ignored(sample.broken)))
+
+    def find_lost(self, node_ids: Collection[str]) -> dict[str, NodeError]:
+        """Return an error for each node that does not respond now, or has rebooted since its last check began."""
+        self._record(node_ids)
+        histories = {node_id: self._histories[node_id] for node_id in node_ids}
+        return {
+            node_id: history.error or _REBOOTED
+            for node_id, history in histories.items()
+            if history.is_silent or history.has_rebooted
+        }
+
     def describe_stopped(
-        self, stopped: Mapping[str, frozenset[str] | NodeError], *, is_rollback: bool = False
+        self, stopped: Mapping[str, frozenset[str] | NodeError], batch: Batch, *, is_rollback: bool = False
     ) -> Iterator[RolloutFailedError]:
         """Yield the errors for the last result of ``find_stopped``."""
         node_ids_by_items = defaultdict(list)
         for node_id, result in stopped.items():
             if isinstance(result, NodeError):
-                yield build_node_error(node_id, "check the services", result)
+                error = build_node_error(node_id, "finish the health check", result)
+                yield replace(error, hint=f"when the node is up, {RETRY_HINT} with the same options")
             else:
                 node_ids_by_items[self.get_sample(node_id).describe(result)].append(node_id)
-        remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
+        logs = format_names([f"/var/log/{project}/" for project in batch.projects]) or "the service's log"
         for items, node_ids in node_ids_by_items.items():
-            advice = "If the service is meant to stop, deploy again with `retry`, and list the service in `allow_stop`"
-            if is_rollback:
-                advice = (
-                    "The likely cause is an unrelated edit to the service's files since its"
-                    " last start. Correct the files and start the service, then use `retry`"
-                )
+            subject, details = f"unhealthy on {format_node_ids(node_ids)}", f"{items}; see {logs} on the node"
             if self._timed_out_ids.intersection(node_ids):
-                advice += (
-                    f". If startup takes more than {self.timeout:.0f} seconds, increase `health_timeout` and use"
-                    " `retry`"
+                details += f". The check ended at the `health_timeout` of {self.timeout:.0f} s"
+            if is_rollback:
+                yield RollbackFailedError(
+                    f"{subject} after the rollback: {details}",
+                    hint="look for an unrelated edit to the service's files since its last start. Correct it, start"
+                    " the service, and run `configdb-sync deploy --retry`",
                 )
-            yield ServiceStoppedError(
-                f"down on {format_node_ids(node_ids)}, {remark}: {items}",
-                hint=f"see the service's log on the node. {advice}",
-            )
+                continue
+            hint = "if the service is meant to stop, deploy again with `retry`, and list the service in `allow_stop`"
+            yield ServiceStoppedError(f"{subject} after the change: {details}", hint=hint)
 
     def recheck_outages(self, journal: RolloutJournal, is_online: Mapping[str, bool]) -> None:
         """Remove recovered services from the rollout journal. No request is sent if the journal lists no outages.
@@ -344,12 +371,17 @@ class HealthMonitor:
         self._watch(suspects, list_awaited, SUSPECT_SETTLE_SECONDS)
 
     def check_peers(
-        self, batches: Sequence[Batch], members: Mapping[str, frozenset[str]], conditions: Mapping[str, NodeCondition]
+        self,
+        batches: Sequence[Batch],
+        members: Mapping[str, frozenset[str]],
+        conditions: Mapping[str, NodeCondition],
+        baseline: Collection[str] | None = None,
     ) -> None:
         """Raise ``DegradedClusterError`` if any batch would deploy a member of a degraded cluster.
 
         ``members`` contains the clustered roles by node ID, and ``conditions`` contains the current status of all
-        nodes.
+        nodes. For a resumed batch, ``baseline`` contains the items that worked on its nodes before it started. Any
+        other probe may fail on the peers, because the batch may be the first step of its repair.
         """
         members = {node_id: roles for node_id, roles in members.items() if node_id in conditions}
         pairs = list(_pair_with_peers(batches, members, conditions))
@@ -360,7 +392,7 @@ class HealthMonitor:
             elif items := self.drop_ignored(_drop_programs(conditions[peer_id].down, conditions[node_id].down)):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         direct_ids = {node_id for batch in batches if batch.is_direct for node_id in batch.keys}
-        problems = problems or self._find_degraded_peers(pairs, members, direct_ids)
+        problems = problems or self._find_degraded_peers(pairs, members, direct_ids, baseline)
         if problems:
             refused_ids = list(dict.fromkeys(node_id for node_id, peer_id in pairs if peer_id in problems))
             raise DegradedClusterError(
@@ -371,7 +403,11 @@ class HealthMonitor:
             )
 
     def _find_degraded_peers(
-        self, pairs: Sequence[tuple[str, str]], members: Mapping[str, frozenset[str]], direct_ids: Collection[str]
+        self,
+        pairs: Sequence[tuple[str, str]],
+        members: Mapping[str, frozenset[str]],
+        direct_ids: Collection[str],
+        baseline: Collection[str] | None,
     ) -> dict[str, str]:
         """Return a problem description for each peer that could not take over from a node being deployed.
 
@@ -400,6 +436,8 @@ class HealthMonitor:
                 problems[peer_id] = f"unreachable: {peer.message}"
                 continue
             items = self.drop_ignored(find_degraded_items(own, members[node_id], peer, members[peer_id]))
+            if baseline is not None:
+                items = frozenset(item for item in items if item in baseline or not is_own_probe(item))
             if node_id in direct_ids:
                 items -= {GALERA_ITEM}  # Only Fuel's tasks can restart the database.
             if items:
@@ -502,12 +540,30 @@ class HealthMonitor:
         Allowing a program to stop also covers its related items, such as its Pacemaker resource and RabbitMQ
         connection.
         """
-        globs = (*_TRANSIENT_SERVICES, *self.allowed_stops)
-        return any(fnmatchcase(item, glob) or fnmatchcase(get_program(item), glob) for glob in globs)
+        return _matches(item, (*_TRANSIENT_SERVICES, *self.allowed_stops))
 
     def drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
         """Return the given health items, excluding the items that are allowed to stop."""
         return frozenset(item for item in items if not self.may_stop(item))
+
+
+def _matches(item: str, globs: Collection[str]) -> bool:
+    return any(fnmatchcase(item, glob) or fnmatchcase(get_program(item), glob) for glob in globs)
+
+
+def _list_due_probes(batch: Batch, node_id: str, before: HealthSample, after: HealthSample) -> frozenset[str]:
+    """Return the probes of the daemons that read a batch's options, or that its Fuel tasks have restarted."""
+    programs = batch.list_programs(node_id)
+    if before.healthy and not batch.is_direct:  # A resumed batch has no earlier sample to compare with.
+        programs |= _list_restarted_programs(before, after)
+    # An API disappears from the samples while it is not listening. A backend disappears only when it is disabled, which
+    # is a valid way to repair it.
+    earlier_probes = {item for item in before.list_probed(programs) if get_item_kind(item) != "volume"}
+    return after.list_probed(programs) | earlier_probes
+
+
+def _list_restarted_programs(before: HealthSample, after: HealthSample) -> set[str]:
+    return {get_program(item) for item, _ in after.healthy.items() - before.healthy.items() if is_daemon(item)}
 
 
 def _is_at_risk(item: str, programs: Collection[str] | None) -> bool:
@@ -524,9 +580,8 @@ def _is_at_risk(item: str, programs: Collection[str] | None) -> bool:
 
 def _list_idle_agents(before: HealthSample, after: HealthSample) -> list[str]:
     """Return the Neutron agents that restarted between two samples, but host no router or network to check."""
-    restarted = {get_program(item) for item, _ in after.healthy.items() - before.healthy.items() if is_daemon(item)}
     idle_kinds = after.listed_kinds.difference(map(get_item_kind, (*after.healthy, *after.unhealthy)))
-    return sorted(restarted.intersection(HOSTING_AGENTS[kind] for kind in idle_kinds))
+    return sorted(_list_restarted_programs(before, after).intersection(HOSTING_AGENTS[kind] for kind in idle_kinds))
 
 
 def _drop_programs(items: Iterable[str], other_items: Iterable[str]) -> frozenset[str]:

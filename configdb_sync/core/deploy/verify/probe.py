@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.deploy.report import RolloutFailedError
 
@@ -20,6 +21,9 @@ PROBE_ITEM = "check:command"
 _STANDARD_ERROR = 2
 _POLL_SECONDS = 0.05
 _MAX_READ_BYTES = 2**20
+
+EXAMPLE_CHECK = PACKAGE_DIRECTORY.parent / "services/checks/real-requests"
+"""The example script. The plugin and a source checkout contain it, but the Python package alone does not."""
 
 MISSING_PROBE_HINT = f"specify `check` again, or skip the check with `allow_stop={PROBE_ITEM}`"
 
@@ -55,8 +59,8 @@ class CommandProbe:
                 return None
             problem = f"exited with {exit_code}"
         return RolloutFailedError(
-            f"the `check` command {problem} after the deployment of {format_node_ids(sorted_ids)}",
-            hint="its output is on standard error",
+            f"the `check` command {problem} after the deployment of {format_node_ids(sorted_ids)}; see its output on"
+            " standard error"
         )
 
     def _execute(self, variables: dict[str, str], check_interruption: Callable[[], None]) -> int:

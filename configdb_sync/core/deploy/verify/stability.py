@@ -6,6 +6,9 @@ process ID.
 
 An item is *stable* once its identifier has not changed for ``SETTLE_SECONDS``. It has *failed* if it remains stopped,
 keeps crashing or keeps reporting an error. In all other cases, more samples are needed.
+
+Before a batch, a node whose daemons have all run for ``PROVEN_AGE_SECONDS`` is stable at once. After a batch, only the
+samples count.
 """
 
 from __future__ import annotations
@@ -30,6 +33,9 @@ SUSPECT_SETTLE_SECONDS = 60.0
 
 On a busy node, a daemon can run for longer than ``SETTLE_SECONDS`` before it crashes on a bad setting.
 """
+
+PROVEN_AGE_SECONDS = 2 * SUSPECT_SETTLE_SECONDS
+"""The age at which a daemon is clearly not in a crash loop, so that it need not be observed before a batch."""
 
 GRACE_SECONDS = 15.0
 """How long a daemon may keep crashing or remain stopped, to allow for dependencies that were restarted too."""
@@ -65,11 +71,11 @@ class _Track:
     lost_marks: set[str] = field(default_factory=set)
 
     def update(self, mark: str | None, ended: float, *, is_unhealthy: bool) -> None:
-        if (mark, is_unhealthy) == (self.mark, self.is_unhealthy):
-            return
         if mark:
             self.marks.add(mark)
-        elif mark is None and self.mark:
+        if (mark, is_unhealthy) == (self.mark, self.is_unhealthy):
+            return
+        if mark is None and self.mark:
             self.lost_marks.add(self.mark)
         self.since, self.mark, self.is_unhealthy = ended, mark, is_unhealthy
 
@@ -85,12 +91,14 @@ class HealthHistory:
     Attributes:
         latest: The most recent sample received from the node.
         is_silent: Whether the node failed to respond to the last request.
+        has_rebooted: Whether the node has rebooted since the history began.
         known_unstable: The items that did not stabilize during an earlier wait, and have not been stable since.
         suspects: The items suspected of crashing, which must remain healthy for ``SUSPECT_SETTLE_SECONDS``.
     """
 
     latest: HealthSample = field(default_factory=HealthSample)
     is_silent: bool = False
+    has_rebooted: bool = False
     known_unstable: frozenset[str] = frozenset()
     suspects: frozenset[str] = frozenset()
     _tracks: dict[str, _Track] = field(default_factory=dict)
@@ -98,10 +106,11 @@ class HealthHistory:
     _first_at: float | None = None
     _last_at: float = 0.0
     _last_error: NodeError | None = None
+    _uptime: float | None = None
 
     def start_over(self) -> HealthHistory:
-        """Return an empty history that retains ``known_unstable`` and ``suspects``."""
-        return HealthHistory(known_unstable=self.known_unstable, suspects=self.suspects)
+        """Return an empty history for the check after a batch. It retains ``known_unstable`` and ``suspects``."""
+        return HealthHistory(known_unstable=self.known_unstable, suspects=self.suspects, _uptime=self._uptime or 0)
 
     def add(self, sample: HealthSample | NodeError, began: float, ended: float) -> None:
         """Add a health sample. If the node did not respond, the state of its items remains unchanged."""
@@ -109,6 +118,13 @@ class HealthHistory:
         if isinstance(sample, NodeError):
             self._last_error = sample
             return
+        if self._uptime is None and sample.age >= PROVEN_AGE_SECONDS:
+            # An old daemon does not prove that its suspect connection or API has been working all along.
+            aged_items = (item for item in sample.healthy if is_daemon(item) or item not in self.suspects)
+            self._tracks = {item: _Track(ended - sample.age, sample.healthy[item]) for item in aged_items}
+            self._tracks |= {item: _Track(ended - sample.age, is_unhealthy=True) for item in sample.unhealthy}
+        self.has_rebooted |= sample.uptime < (self._uptime or 0)
+        self._uptime = sample.uptime
         if self._first_at is None:
             self._first_at = ended
         self.latest, self._last_at = sample, began
@@ -182,8 +198,11 @@ class HealthHistory:
         """Return the unhealthy ``items`` once it is clear that the health check has failed.
 
         The check has failed if any item remains stopped, keeps crashing or keeps reporting an error. Until then, the
-        result is empty, because an unhealthy item may still be starting.
+        result is empty, because an unhealthy item may still be starting. It is also empty after a reboot, which
+        explains stops and restarts.
         """
+        if self.has_rebooted:
+            return frozenset()
         pending = items - self.stable
         programs = {get_program(item) for item in pending if self._has_stopped(item) or self._is_crash_looping(item)}
         if not programs and not any(self._has_steady_error(item, pending) for item in pending):
