@@ -30,11 +30,31 @@ from configdb_sync.core.overrides.service_options import (
 )
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionLines, PlannedLines
+from configdb_sync.fuel.nodes.option_facts import (
+    USE_QUOTA_CLASS,
+    OptionFacts,
+    OptionInspection,
+    OptionLines,
+    PlannedLines,
+)
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource
 
 _REFERENCE = re.compile(r"\$(?:\$|(?P<named>[_a-z][.\w]*)|\{(?P<braced>[_a-z][.\w]*)\})", re.ASCII | re.IGNORECASE)
 """Matches oslo.config's ``$name`` references. It is used when no node is available to check a value."""
+
+_QUOTA_CLASS_TITLES = frozenset(
+    f"DEFAULT/{name}"
+    for name in (
+        "per_volume_size_limit",
+        "quota_consistencygroups",
+        "quota_gigabytes",
+        "quota_snapshots",
+        "quota_volumes",
+    )
+)
+"""The Cinder options whose quotas its database migrations store in the default quota class."""
+
+_FALSE_TEXTS = frozenset({"false", "0", "no", "off"})
 
 
 def list_option_queries(key: KeyPath, value: JsonOrAbsent) -> list[OptionQuery]:
@@ -225,6 +245,34 @@ def describe_repeated_sections(source: OptionSource) -> str | None:
     )
 
 
+def _describe_added_lines(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
+    """Yield a warning for each other place that sets a repeatable option, because the service uses all of the lines."""
+    if not (facts.description.is_repeatable and facts.file):
+        return
+    own_path = facts.file.own.path
+    readers: Sequence[Daemon | None] = facts.readers or [None]
+    places = {(lines.path, lines.title) for reader in readers for lines in facts.list_lines(reader, planned)}
+    for path, title in sorted(places - {(own_path, query.title)}):
+        other_option = ServiceOption(query.resource_type, title)
+        advice = f"also set {other_option}.ensure=absent" if path == own_path else "remove those lines"
+        yield sanitize_line(
+            f"{format_option(query)} is added to the values of {title} in {path} instead of replacing them; to replace"
+            f" them, {advice}"
+        )
+
+
+def _describe_quota_class(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
+    """Yield a warning if Cinder takes a default quota from its database instead of from the option."""
+    if query.resource_type != USE_QUOTA_CLASS.resource_type or query.title not in _QUOTA_CLASS_TITLES:
+        return
+    switch = OptionFacts(USE_QUOTA_CLASS.title, facts.file).list_lines(None, planned)
+    if not (switch and switch[0].texts[-1].lower() in _FALSE_TEXTS):
+        yield (
+            f"cinder ignores {format_option(query)}, because the default quota class in its database takes precedence;"
+            f" change that class, or also set {format_option(USE_QUOTA_CLASS)}=false"
+        )
+
+
 def find_file_warnings(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> list[OverrideWarning]:
     """Return warnings about configuration file contents that may keep an option from taking effect.
 
@@ -235,6 +283,9 @@ def find_file_warnings(query: OptionQuery, facts: OptionFacts, planned: PlannedL
         warnings.append(OverrideWarning(WarningKind.OPTION_FILE, (CONFIGURATION_KEY, query.resource_type), message))
     if query.texts and (wrong_section := find_wrong_section(facts, planned)):
         warnings.append(OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(query), wrong_section.message))
+    if query.texts and not facts.lacks_file:
+        texts = (*_describe_added_lines(query, facts, planned), *_describe_quota_class(query, facts, planned))
+        warnings += [OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(query), text) for text in texts]
     # If the same file also sets the option under its newer name, a separate warning reports that, even if no daemon is
     # running.
     if facts.description.is_unknown or not _find_name_problem(query, facts, {}):

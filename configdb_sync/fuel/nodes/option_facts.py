@@ -40,6 +40,9 @@ PlannedLines: TypeAlias = Mapping[tuple[str, str], tuple[str, ...]]
 ENABLED_BACKENDS = OptionQuery("cinder_config", "DEFAULT/enabled_backends")
 """Cinder's list of backends. It is read with every Cinder option, because it determines which sections are used."""
 
+USE_QUOTA_CLASS = OptionQuery("cinder_config", "DEFAULT/use_default_quota_class")
+"""Whether Cinder takes its default quotas from its database. It is also read with every Cinder option."""
+
 _NO_CHANGES: PlannedLines = MappingProxyType({})
 
 
@@ -154,13 +157,13 @@ class OptionFacts:
         """The value that the daemons read. See ``find_value`` and ``common_reader``."""
         return ABSENT if self.origin == "unknown" else self.find_value(self.common_reader)
 
-    def find_value(self, reader: Daemon | None) -> JsonOrAbsent:
+    def find_value(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> JsonOrAbsent:
         """Return the unmasked option value that a daemon reads, or the default if the option is not set.
 
         If ``reader`` is None, only the file that the option belongs to (``self.file``) is considered. If several lines
-        apply, as with a repeatable option, the result is a list.
+        apply, as with a repeatable option, the result is a list. See ``list_lines`` for ``planned``.
         """
-        places = self.list_lines(reader)
+        places = self.list_lines(reader, planned)
         if not places:
             return parse_texts(self.description.default) if self.description.titles else ABSENT
         if self.description.is_repeatable:
@@ -270,7 +273,7 @@ class OptionInspector:
         }
         for node_names in names.values():
             if any(resource_type == ENABLED_BACKENDS.resource_type for resource_type, _ in node_names):
-                node_names.add(ENABLED_BACKENDS.name)
+                node_names.update((ENABLED_BACKENDS.name, USE_QUOTA_CLASS.name))
         result: OptionInspection = {node_id: {} for node_id in inspection}
         replies = self.services.read_files({node_id: group_titles(names[node_id]) for node_id in inspection})
         for node_id, files in replies.items():

@@ -80,6 +80,13 @@ class TestOldValue:
         computes.override("workers", 5, "1")
         assert read_section(computes.plan()) == "~ workers: (unknown) -> 5 (node 1)"
 
+    def test_is_unknown_if_tasks_may_have_missed_the_deployed_value(self, computes: MemoryCloud) -> None:
+        computes.override("workers", 4, "1")
+        computes.deploy()
+        (entry,) = computes.tracker.list_keys()["1"]
+        computes.tracker.mark_undeployed({("1", entry.key, entry.digest)})
+        assert read_section(computes.plan()) == "~ workers: (unknown) -> 4 (node 1)"
+
     def test_of_a_mapping_includes_the_rules_inside_it(self, computes: MemoryCloud) -> None:
         computes.set_fuel_values("1", limits={"a": 1, "b": 1, "c": 1})
         computes.override("limits.a", 2, "1")
@@ -126,6 +133,19 @@ class TestOption:
         computes.override(OPTION, 5, "1")
         computes.nodes["1"].is_reachable = False
         assert read_section(add_facts(computes.plan(), facts)) == f"{expected} (node 1)"
+
+    def test_does_not_stay_if_the_daemon_has_not_read_the_file(self, computes: MemoryCloud) -> None:
+        computes.override(OPTION, 5, "1")
+        computes.nodes["1"].write_options({TITLE: 5})
+        assert read_section(computes.plan()) == f"~ {OPTION}: (unknown) -> 5 (node 1)"
+
+    def test_that_is_repeatable_keeps_the_values_under_its_other_name(self, computes: MemoryCloud) -> None:
+        computes.override(OPTION, "log", "1")
+        file = ServiceFile(OptionSource("/etc/nova/nova.conf", {"old/name": ("messaging",)}))
+        facts = OptionFacts(TITLE, file, OptionDescription(titles=(TITLE, "old/name"), is_repeatable=True))
+        inspection = {"1": {OptionQuery("nova_config", TITLE): facts}}
+        plan = add_option_facts(computes.plan(), inspection, MASKER, computes.find_changes("1"))
+        assert '"messaging" -> ["messaging", "log"]' in read_section(plan)
 
     def test_that_is_kept_out_of_its_file_is_shown_as_removed(self, computes: MemoryCloud) -> None:
         computes.override(f"{OPTION}.ensure", "absent", "1")

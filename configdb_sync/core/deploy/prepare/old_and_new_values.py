@@ -21,16 +21,17 @@ from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.prepare.file_checks import list_outdated_readers
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.option_validation import find_secret_options, mask_option_value
+from configdb_sync.core.overrides.option_validation import find_secret_options, list_planned_lines, mask_option_value
 from configdb_sync.core.overrides.rendering import Rendering, get_blocks, render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
 from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, parse_texts
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, PlannedLines, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")
 _NO_FACTS = OptionFacts(problem="the node was not queried")
@@ -59,7 +60,9 @@ class ValueFinder:
         for key in keys:
             if any(key.path[:length] in paths for length in range(1, len(key.path))):
                 continue  # A parent mapping has changed too, and already covers this key.
-            deployed = self._find_deployed(data, key.path, tracked)
+            # If a deployed value is due again without any change, tasks may have run while it was missing.
+            was_lost = key.was_deployed and not (key.is_pending or key.is_removed)
+            deployed = None if was_lost else self._find_deployed(data, key.path, tracked)
             self._learn_secrets(key.path[0], (data.values, deployed or {}, rendering.effective))
             compare = _compare_resources if key.path[0] == CONFIGURATION_KEY else _compare_values
             reader = _choose_reader(data, key.path, deployed or data.values, rendering.effective)
@@ -212,8 +215,11 @@ def add_option_facts(
         shown = (
             [_add_restored_value(leaf, facts, nodes[node_id]) for leaf in leaves] if node_id in direct_ids else leaves
         )
+        desired = nodes[node_id].desired_options.items() if facts and node_id in nodes else ()
+        planned = list_planned_lines({option: entry.texts for option, entry in desired})
         values[node_id] = tuple(
-            _apply_facts(leaf, facts.get(leaf.option, _NO_FACTS), masker) if leaf.option else leaf for leaf in shown
+            _apply_facts(leaf, facts.get(leaf.option, _NO_FACTS), planned, masker) if leaf.option else leaf
+            for leaf in shown
         )
     return replace(plan, values=values)
 
@@ -233,10 +239,16 @@ def _add_restored_value(
     return replace(leaf, after=ShownValue("value", parse_texts(texts)) if texts else ShownValue("absent"))
 
 
-def _apply_facts(leaf: PlannedValue, facts: OptionFacts, masker: Masker) -> PlannedValue:
+def _apply_facts(leaf: PlannedValue, facts: OptionFacts, planned: PlannedLines, masker: Masker) -> PlannedValue:
     before, after = leaf.before, leaf.after
+    # The service also uses the lines of a repeatable option that have another name or are in another file.
+    if facts.description.is_repeatable and after.kind == "value" and facts.list_lines(facts.common_reader, planned)[1:]:
+        after = ShownValue.build(facts.find_value(facts.common_reader, planned))
     if facts.origin != "unknown":
         before = ShownValue("default", facts.value) if facts.origin == "default" else ShownValue.build(facts.value)
+    # The file has the new value, but a daemon that started before the file changed may still use another.
+    if replace(leaf, before=before, after=after).is_unchanged and list_outdated_readers(facts):
+        before = _UNKNOWN
     if contains_mask(
         [leaf.before.value, after.value, *(masker.mask(leaf.key, side.value) for side in (before, after))]
     ):
