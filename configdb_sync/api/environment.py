@@ -230,6 +230,7 @@ class Environment:
           not deployed to more nodes.
         - Fuel may have restarted a daemon before an overridden option was written to its configuration file. The method
           marks the option as not deployed, because the daemon could be running with the wrong value.
+        - If Fuel has deployed a blocked change on a node that is now healthy, the method records that it has passed.
 
         These steps are skipped while a rollout batch is running, or if an earlier rollout left an unfinished batch.
 

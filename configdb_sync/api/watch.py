@@ -16,16 +16,13 @@ from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
 from configdb_sync.api.wiring.option_drift_check import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
+from configdb_sync.api.wiring.rollout_history import review_history
 from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
-from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
@@ -36,8 +33,6 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.operations.findings.lifecycle import record_outages
-from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.gauges import render_gauges
@@ -94,7 +89,6 @@ class Watcher:
                 self.limits,
                 refresh,
                 self._open_view,
-                partial(self._check_outages, database),
                 partial(self._check_options, database),
             )
             with watch.lock(self.session.run_id, socket.gethostname()):
@@ -104,11 +98,9 @@ class Watcher:
                             FindingStore(database, self.session.clock), [environment_id]
                         ).checks
                         continue
-                    # Check for an interrupted batch first, because the regular check is skipped while the batch's Fuel
-                    # transaction is running.
-                    with log_tracking_errors():
-                        check_interrupted_batch(self.session, database, environment_id)
-                        check_stages(self.session, environment_id)
+                    # Check the rollouts first, because the regular check is skipped while the Fuel transaction of an
+                    # interrupted batch is running.
+                    self._check_rollouts(database, environment_id)
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
                     update_status(self.session, environment_id)
                     if self.notify:
@@ -193,35 +185,16 @@ class Watcher:
     def _open_view(self, environment_id: int) -> AbstractContextManager[OverrideView]:
         return open_view(self.session.for_environment(environment_id), environment_id)
 
-    def _check_outages(self, database: Database, environment_id: int) -> list[Finding]:
-        """Recheck the health of services, and return the open findings about rollouts and missed stages.
-
-        Two kinds of node are queried: nodes with a stopped service, and nodes on which Fuel deployed a change that has
-        not been checked yet. If the query fails, the existing findings remain open.
-        """
-        session, journal = self.session.for_environment(environment_id), RolloutJournal(database, environment_id)
-        store = FindingStore(database, session.clock)
+    def _check_rollouts(self, database: Database, environment_id: int) -> None:
+        """Update the findings about rollouts and missed stages. If a check fails, its findings remain open."""
         try:
-            tracker, down = DeploymentTracker(database, environment_id), journal.load().stopped_services
-            unchecked = {
-                node_id: change for node_id, change in tracker.list_unverified().items() if not change.is_checked
-            }
-            if (down or unchecked) and (nailgun := session.connect_nailgun(fail_fast=True)):
-                with nailgun:
-                    is_online = {node.uid: node.online for node in nailgun.list_nodes(environment_id)}
-                    if unchecked and FuelTransactions(nailgun, environment_id, journal, session.clock).is_deploying():
-                        unchecked = {}
-                services = get_provider(self._get_source(environment_id)).get_services(session)
-                health = HealthMonitor(services, session.clock)
-                health.recheck_outages(journal, is_online)
-                if due_ids := [node_id for node_id in unchecked if is_online.get(node_id) and node_id not in down]:
-                    checker = UnverifiedChangeChecker(tracker, journal, health)
-                    checker.record_outages({node_id: unchecked[node_id] for node_id in due_ids})
-            record_outages(store, journal)
+            session = self.session.for_environment(environment_id)
+            review_history(session, database, environment_id, self._get_source(environment_id))
         except ConfigDBSyncError as error:
             _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)
-        kinds = {*JOURNAL_KINDS, FindingKind.STAGE_MISSED}
-        return [finding for finding in store.list_open(environment_id) if finding.kind in kinds]
+        with log_tracking_errors():
+            check_interrupted_batch(self.session, database, environment_id)
+            check_stages(self.session, environment_id)
 
     def _check_options(self, database: Database, environment_id: int, node_ids: Collection[str]) -> None:
         """Check the services' configuration files for manual edits.

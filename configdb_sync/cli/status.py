@@ -19,13 +19,13 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.core.overrides.blocking import FAILURE_HINT
 from configdb_sync.operations.findings.model import (
     DIFFERING_FILE_KINDS,
     JOURNAL_KINDS,
     Finding,
     FindingKind,
     describe_drift_choices,
+    describe_failed_value,
 )
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
@@ -153,10 +153,7 @@ def _explain_nodes(environment: EnvironmentStatus, findings: Sequence[Finding]) 
 def _explain_findings(export: StatusExport) -> Iterator[str]:
     for finding in export.findings:
         if finding.kind is FindingKind.VALUE_FAILED:
-            note = (
-                f"Environment {finding.environment}: {finding.text}. The change will not be applied to more nodes;"
-                f" {FAILURE_HINT}."
-            )
+            note = f"Environment {finding.environment}: {describe_failed_value(finding)}."
             yield add_environment(note, finding.environment)
         elif finding.kind in JOURNAL_KINDS:
             yield f"Environment {finding.environment}: node {finding.node}: {finding.text}."

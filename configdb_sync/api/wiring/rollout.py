@@ -12,16 +12,16 @@ from pathlib import Path
 
 from configdb_sync.api.wiring.option_drift_check import check_option_edits, check_reset_options
 from configdb_sync.api.wiring.option_inspection import OptionChecker
-from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages, notify_fuel
+from configdb_sync.api.wiring.rollout_history import change_attempts, review_history
 from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
@@ -42,7 +42,6 @@ from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, parse_names
 from configdb_sync.core.overrides.attempts import AttemptEditor
-from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -55,6 +54,9 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease, lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.operations.findings.store import FindingStore
+
+_DEPLOYMENT_END_SECONDS = 120.0
+"""How long Fuel may take to finish a deployment after the ``post`` stage."""
 
 SyncNodes = Callable[[Collection[str]], Report]
 """A function that syncs the nodes with the given IDs and returns the report."""
@@ -209,40 +211,51 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
     # Recompute the blocked changes, because the deployment may have added or removed the only nodes that a blocked
     # change applies to.
     with log_tracking_errors():
-        _change_attempts(session, environment_id, AttemptRequest(AttemptEditor.update))
+        change_attempts(session, environment_id, AttemptRequest(AttemptEditor.update))
     with closing(session.open_database()) as database:
         tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
         node_ids = set(tracker.pop_new_nodes())
         with log_tracking_errors():
             check_reset_options(session, tracker, source)
-        unverified = {node_id: change for node_id, change in tracker.list_unverified().items() if not change.is_checked}
-        # Do not take the rollout lock if a batch is unfinished. The lock would make an interrupted batch appear to be
-        # running, and would prevent `deploy` from finishing it.
-        has_work = (node_ids or unverified) and journal.load().changing_batch is None
-        services = get_provider(source).get_services(session) if has_work else None
-        if services is None:
-            return []
-        if node_ids and (nailgun := session.connect_nailgun()):
-            with nailgun:
-                node_ids -= {node.uid for node in nailgun.list_nodes(environment_id) if node.status in FAILED_STATUSES}
-        finisher = NewNodeFinisher(
-            tracker,
-            journal,
-            ServiceSupervisor(services),
-            HealthMonitor(services, session.clock),
-            partial(_change_attempts, session, environment_id),
-        )
         try:
-            with _lock_rollout(session, database, environment_id):
-                # Check the existing nodes first, so that a change that broke them is not activated on new nodes.
-                checked_ids = finisher.check_unverified(unverified)
-                with open_view(session, environment_id) as view:
-                    nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
-                return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]
+            checked_ids = _check_nodes(session, tracker, journal, source, node_ids)
+            with log_tracking_errors():
+                review_history(session, database, environment_id, source, wait_seconds=_DEPLOYMENT_END_SECONDS)
+            return checked_ids
         finally:
             record_outages(FindingStore(database, session.clock), journal)
             update_status(session, environment_id)
             notify_fuel(session, environment_id)
+
+
+def _check_nodes(
+    session: Session, tracker: DeploymentTracker, journal: RolloutJournal, source: str | Path, new_ids: set[str]
+) -> list[str]:
+    """Check the nodes with unverified changes, and restart the services on the new nodes."""
+    environment_id = tracker.environment_id
+    unverified = tracker.list_unchecked()
+    # Do not take the rollout lock if a batch is unfinished. The lock would make an interrupted batch appear to be
+    # running, and would prevent `deploy` from finishing it.
+    has_work = (new_ids or unverified) and journal.load().changing_batch is None
+    services = get_provider(source).get_services(session) if has_work else None
+    if services is None:
+        return []
+    if new_ids and (nailgun := session.connect_nailgun()):
+        with nailgun:
+            new_ids -= {node.uid for node in nailgun.list_nodes(environment_id) if node.status in FAILED_STATUSES}
+    finisher = NewNodeFinisher(
+        tracker,
+        journal,
+        ServiceSupervisor(services),
+        HealthMonitor(services, session.clock),
+        partial(change_attempts, session, environment_id),
+    )
+    with _lock_rollout(session, tracker.database, environment_id):
+        # Check the existing nodes first, so that a change that broke them is not activated on new nodes.
+        checked_ids = finisher.check_unverified(unverified)
+        with open_view(session, environment_id) as view:
+            nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(new_ids, NodeCondition()))
+        return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]
 
 
 def _lock_rollout(session: Session, database: Database, environment_id: int) -> AbstractContextManager[Lease]:
@@ -288,7 +301,7 @@ def _open_target(
             option_check,
             ManualEditFinder(partial(_open_planning_run, checker), cache(load_masker)),
             open_view=partial(open_view, session, environment_id),
-            change_attempts=partial(_change_attempts, session, environment_id),
+            change_attempts=partial(change_attempts, session, environment_id),
             refresh=partial(_refresh, session, finder, journal),
         )
 
@@ -314,17 +327,6 @@ def _refresh(session: Session, finder: ChangeFinder, journal: RolloutJournal) ->
     record_outages(store, journal)
     finder.tracker.refresh(finder.nailgun, journal.find_own_transaction)
     record_deployments(store, journal.environment_id, finder.tracker.summarize())
-
-
-def _change_attempts(session: Session, environment_id: int, request: AttemptRequest) -> BlockedChanges:
-    with open_view(session, environment_id) as view:
-        # Blocked changes are stored with the rules, in the bookkeeping data source. An environment without that data
-        # source has only raw overrides, and they cannot be blocked.
-        can_record = BOOKKEEPING_DATA_SOURCE in view.storage.definitions
-        if not can_record or not (request.keys or view.read_rules().attempts):
-            return NOTHING_BLOCKED
-    with open_editor(session, environment_id) as editor:
-        return editor.change_attempts(request)
 
 
 def _load_masker(session: Session, environment_id: int) -> Masker:

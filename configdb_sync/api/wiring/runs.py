@@ -220,6 +220,12 @@ class SyncJob:
             deployment=deployment_id,
             environment_name=None if run.node_list is None else run.node_list.environment_name,
         )
+        if self._options.stage is Stage.PRE:
+            # Imported lazily, because no other sync needs the rollout code.
+            from configdb_sync.api.wiring.rollout_history import forget_reinstalled_nodes
+
+            with self.optional_steps.attempt(Step.ROLLOUTS):
+                forget_reinstalled_nodes(session, run)
         self._run_session = RunSession(
             replace(run, optional_steps=self.optional_steps),
             run_info,

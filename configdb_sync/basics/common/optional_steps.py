@@ -27,6 +27,7 @@ class Step(StrEnum):
     """The optional steps. Each value completes the sentence "cannot ..."."""
 
     TRACKING = "track which keys are deployed"
+    ROLLOUTS = "update the rollout history"
     COUNTS = "count the overridden keys"
     FINGERPRINTS = "record which nodes are in sync"
     WARNINGS = "check for warnings"

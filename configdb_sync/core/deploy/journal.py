@@ -117,6 +117,20 @@ class JournalEntry:
         entry = replace(self, stopped_services=unchecked).close_batch(open_batch.batch, down)
         return entry.add_unrestored(open_batch.batch.select(unrestored_ids))
 
+    @property
+    def node_ids(self) -> set[str]:
+        """The nodes with an unfinished batch, an outage or an unfinished rollback."""
+        return {*(self.open_batch.batch.keys if self.open_batch else ()), *self.stopped_services, *self.unrestored}
+
+    def select(self, node_ids: Collection[str]) -> JournalEntry:
+        """Return a copy of the entry that is limited to the nodes in ``node_ids``."""
+        open_batch = self.open_batch and self.open_batch.select(node_ids)
+        return JournalEntry(
+            open_batch if open_batch and open_batch.batch.keys else None,
+            {node_id: items for node_id, items in self.stopped_services.items() if node_id in node_ids},
+            {node_id: options for node_id, options in self.unrestored.items() if node_id in node_ids},
+        )
+
     def add_unrestored(self, batch: Batch) -> JournalEntry:
         """Return a copy of the entry in which the batch's options are marked as not restored."""
         unrestored = {node_id: frozenset(options) for node_id, options in batch.known_options.items()}
@@ -154,16 +168,17 @@ class RolloutJournal:
         self.database.write(lambda connection: self._store(connection, entry))
 
     def replace_stopped(self, entry: JournalEntry, stopped_services: Mapping[str, frozenset[str]]) -> None:
-        """Update ``stopped_services``, unless the journal has changed since ``entry`` was loaded.
+        """Update ``stopped_services``. See ``replace``."""
+        self.replace(entry, replace(entry, stopped_services=stopped_services))
 
-        This method does not require the rollout lock.
-        """
+    def replace(self, old: JournalEntry, new: JournalEntry) -> None:
+        """Store ``new``, unless the journal has changed since ``old`` was loaded. The rollout lock is not required."""
 
         def compare_and_store(connection: sa.Connection) -> None:
-            if self._decode(connection.scalar(self._query.with_for_update())) == entry:
-                self._store(connection, replace(entry, stopped_services=stopped_services))
+            if self._decode(connection.scalar(self._query.with_for_update())) == old:
+                self._store(connection, new)
 
-        if stopped_services != entry.stopped_services:
+        if new != old:
             self.database.write(compare_and_store)
 
     @property

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -14,12 +14,13 @@ from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.edited_files import ManualEditFinder
 from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
-from configdb_sync.core.deploy.prepare.service_starts import announce_starts
+from configdb_sync.core.deploy.prepare.service_starts import add_health_warnings
 from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.errors import BusError
 
 
 @dataclass(frozen=True)
@@ -44,6 +45,9 @@ class RolloutSelection:
     def preview(self) -> RolloutPlan:
         """Return the plan for a dry run, with warnings about anything that would prevent Fuel from running it now."""
         plan = self.plan(use_representatives=True)
+        if (services := self.option_check.services) and not plan.is_noop:
+            with suppress(BusError):
+                plan = add_health_warnings(plan, services.check_health(plan.keys))
         if self.transactions is None:
             return replace(plan, is_deployed_known=False)
         return replace(plan, warnings=(*self.transactions.list_warnings(plan), *plan.warnings))
@@ -56,7 +60,7 @@ class RolloutSelection:
         environment_id = self.finder.tracker.environment_id
         build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
         plan = self.option_check.plan(list(nodes.values()), build, self.options)
-        return announce_starts(self.edit_finder.add_edits(plan), nodes, self.option_check.services)
+        return self.edit_finder.add_edits(plan)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         """Return the undeployed changes of the given nodes, by node ID.

@@ -6,12 +6,14 @@ starts. The ``blocking`` module applies attempts to a node. An attempt has this 
 
     (none) --begin--> unfinished --a rollout succeeds, or no node is waiting for the change--> (none)
                        |      ^
-                     fail     +-- it is corrected, or a retry passes on the nodes on which it failed
+                     fail     +-- it is corrected, or it is later deployed on the nodes on which it failed
                        v      |
     (none) --block-->   failed
 
 An unfinished attempt blocks the change just as a failed attempt does, so the nodes are protected even if a rollout is
 killed. The next rollout continues an unfinished attempt automatically, but requires ``--retry`` for a failed attempt.
+
+A reinstalled node is treated like a new node. When no deployed node remains, the unfinished attempts end.
 
 A failed value remains recorded after it is corrected, so that it is recognized if someone sets it again.
 
@@ -215,12 +217,63 @@ class AttemptEditor:
         # now use.
         return replace(self, before=rule_set, after=rule_set).update()
 
+    def forget(self, reinstalled_ids: Collection[str], *, has_deployed_nodes: bool) -> RuleSet:
+        """Remove reinstalled nodes from the attempts, so that they receive the same overrides as a new node.
+
+        If no deployed node remains, there is nothing left to protect, so only the failed changes stay blocked.
+        """
+        attempts = tuple(
+            replace(attempt, started_ids=sort_ids(set(attempt.started_ids).difference(reinstalled_ids)))
+            for attempt in self.after.attempts
+        )
+        stable = []
+        for entry in self.after.stable:
+            # The default entry has no rules for single nodes, so such a rule must be kept for its node.
+            if not entry.node_ids or any(rule.scope.kind == "node" for rule in entry.rules):
+                stable.append(entry)
+            elif node_ids := set(entry.node_ids).difference(reinstalled_ids):
+                stable.append(replace(entry, node_ids=sort_ids(node_ids)))
+        rule_set = replace(self.after, attempts=attempts, stable=tuple(stable))
+        return rule_set if has_deployed_nodes else self._assess(rule_set).release(ends_unfinished=True)
+
+    def confirm(self, healthy_ids: Collection[str], has_recovered: Callable[[str], bool]) -> RuleSet:
+        """Record the attempted values that Fuel has since deployed on healthy nodes, as if a batch had passed there.
+
+        Fuel can deploy an attempted value if the node's batch had started, or if the value cannot be blocked.
+
+        Args:
+            healthy_ids: The nodes that have no known problem.
+            has_recovered: Makes a closer check of a node on which the change failed, given its ID.
+        """
+        progress, attempts = self._assess(self.after), []
+        healthy = {data.node.id: data for data in self.nodes if data.node.id in healthy_ids}
+        confirmed_ids: set[str] = set()
+        for attempt in self.after.attempts:
+            failed_ids = attempt.failure.node_ids if attempt.failure else ()
+            # If the change failed outside a rollout, the deployment that the tracker shows is the one that failed.
+            waiting = progress.find_blocked_values(attempt) if attempt.rollout_id else {}
+            node_ids = {
+                node_id
+                for node_id in waiting.keys() & healthy.keys()
+                if all(self._finder.is_deployed(healthy[node_id], value.key) for value in waiting[node_id])
+                and (node_id not in failed_ids or has_recovered(node_id))
+            }
+            attempts.append(replace(attempt, started_ids=sort_ids(node_ids.union(attempt.started_ids))))
+            confirmed_ids |= node_ids
+        if not confirmed_ids:
+            return self.after
+        open_ids = {node_id for attempt in attempts for node_id in attempt.started_ids} - confirmed_ids
+        return replace(self, after=replace(self.after, attempts=tuple(attempts))).end(open_ids=open_ids)
+
     def summarize(self, rule_set: RuleSet) -> BlockedChanges:
         """Return the values that are blocked on at least one node under ``rule_set``."""
         values: dict[AttemptedValue, Attempt] = {}
+        unstoppable: frozenset[RawAddress] = frozenset()
         for data in self.nodes:
-            values |= find_blocked_changes(data, rule_set, self.now).values
-        return BlockedChanges(values=values)
+            blocked = find_blocked_changes(data, rule_set, self.now)
+            values |= blocked.values
+            unstoppable |= blocked.unstoppable
+        return BlockedChanges(values=values, unstoppable=unstoppable)
 
     @cached_property
     def _finder(self) -> StableFinder:
@@ -312,8 +365,11 @@ class _AttemptProgress:
     nodes: Sequence[NodeData]
     now: datetime
 
-    def release(self, passed: KeyDigests | None = None) -> RuleSet:
-        """Return the rule set without the attempts that no longer protect any node. See ``AttemptEditor.end``."""
+    def release(self, passed: KeyDigests | None = None, *, ends_unfinished: bool = False) -> RuleSet:
+        """Return the rule set without the attempts that no longer protect any node. See ``AttemptEditor.end``.
+
+        With ``ends_unfinished``, only the attempts that need a retry are considered to protect a node.
+        """
         attempts = []
         for old in self.rule_set.attempts:
             abandoned = self._list_abandoned(old)
@@ -324,10 +380,11 @@ class _AttemptProgress:
             if attempt.failure and not values_by_node.keys().isdisjoint(attempt.failure.node_ids):
                 # Success on other nodes does not prove that the change works on the nodes where it failed.
                 has_passed = False
-            if attempt.needs_retry or attempt.started_ids or not has_passed:
+            is_unfinished = not ends_unfinished and (attempt.started_ids or not has_passed)
+            if attempt.needs_retry or is_unfinished:
                 attempts.append(attempt)
             elif attempt.failure:
-                attempts.append(replace(attempt, values=abandoned))
+                attempts.append(replace(attempt, values=abandoned, started_ids=()))
         keys = list_related_keys(attempts, self.rule_set, self.nodes)
         stable = tuple(entry for entry in self.rule_set.stable if entry.key in keys)
         return replace(self.rule_set, attempts=tuple(attempts), stable=stable)

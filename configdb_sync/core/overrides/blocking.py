@@ -17,6 +17,7 @@ This module performs no I/O.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
@@ -24,7 +25,7 @@ from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.ledger import compute_digest
@@ -44,6 +45,7 @@ from configdb_sync.core.overrides.rules import (
 FAILURE_HINT = "correct the change, or try it again with `configdb-sync deploy --retry`"
 UNFINISHED_HINT = "if no rollout is running, continue with `configdb-sync deploy`"
 UNFINISHED_CAUSE = "a rollout that has not succeeded yet"
+NOT_BLOCKED = "Fuel can still apply it to more nodes"
 
 Override: TypeAlias = Rule | RawOverride
 
@@ -149,6 +151,7 @@ class BlockedChanges:
         keys: The keys for which the node keeps its stable (previous) overrides.
         raw: The raw overrides that set one of the blocked values.
         stable_rules: The rules that the node continues to use for ``keys``.
+        unstoppable: The overrides in ``raw`` that reach the node anyway. See ``find_covering_block``.
     """
 
     attempts: Sequence[Attempt] = ()
@@ -156,14 +159,16 @@ class BlockedChanges:
     keys: Mapping[KeyPath, Attempt] = field(default_factory=dict)
     raw: Mapping[RawAddress, Attempt] = field(default_factory=dict)
     stable_rules: Sequence[Rule] = ()
+    unstoppable: frozenset[RawAddress] = frozenset()
 
     @property
     def failures(self) -> tuple[FailedValue, ...]:
-        """The failed values, which must be corrected or retried."""
+        """The failed values, which must be corrected or retried. A value is listed once per unstoppable override."""
         failures = (
-            FailedValue(key=value.key, label=value.label, **asdict(attempt.failure))
+            FailedValue(key=value.key, label=value.label, unstoppable=address, **asdict(attempt.failure))
             for value, attempt in self.values.items()
             if attempt.failure and attempt.needs_retry
+            for address in self._list_unstoppable(value) or [None]
         )
         return tuple(dict.fromkeys(failures))
 
@@ -173,7 +178,11 @@ class BlockedChanges:
 
         Either their rollout is only unfinished, or it failed and the change has since been corrected.
         """
-        return tuple(dict.fromkeys(value.key for value, attempt in self.values.items() if not attempt.needs_retry))
+        values = (value for value, attempt in self.values.items() if not attempt.needs_retry)
+        return tuple(dict.fromkeys(value.key for value in values if not self._list_unstoppable(value)))
+
+    def _list_unstoppable(self, value: AttemptedValue) -> Sequence[RawAddress | None]:
+        return sorted(address for address in self.unstoppable if (address.key,) == value.key)
 
 
 NOTHING_BLOCKED = BlockedChanges()
@@ -213,7 +222,34 @@ def find_blocked_changes(data: NodeData, rule_set: RuleSet, now: datetime) -> Bl
         if isinstance(override, RawOverride):
             raw.setdefault(override.address, attempt)
     stable_rules = [rule for rule in stable.rules if rule.key in keys]
-    return BlockedChanges([attempt for attempt, _ in blocking], values, keys, raw, stable_rules)
+    unstoppable = frozenset(
+        override.address
+        for override in desired.raw
+        if override.address in raw and find_covering_block(data, override) is ABSENT
+    )
+    return BlockedChanges([attempt for attempt, _ in blocking], values, keys, raw, stable_rules, unstoppable)
+
+
+def merge_failures(failures: Iterable[FailedValue]) -> tuple[FailedValue, ...]:
+    """Combine the failed values of several nodes. A value counts as blocked only if it is blocked on all of them."""
+    distinct = dict.fromkeys(failures)
+    spreading = {replace(failure, unstoppable=None) for failure in distinct if failure.unstoppable}
+    return tuple(failure for failure in distinct if failure not in spreading)
+
+
+def format_removal_command(address: RawAddress) -> str:
+    """Return the command that removes a raw override, in backticks."""
+    words = ["configdb-sync", "config", "rm-override", "--data-source", address.data_source]
+    words += [word for name, value in address.levels for word in ("--level", f"{name}={value}")]
+    return f"`{shlex.join([*words, '--key', format_key([address.key])])}`"
+
+
+def describe_unstoppable(address: RawAddress) -> str:
+    """Return a warning that a raw override cannot be blocked, with the command that removes it."""
+    return (
+        f"{NOT_BLOCKED}, because this kind of raw override cannot be blocked; remove it with"
+        f" {format_removal_command(address)}"
+    )
 
 
 def _find_uncovered_overrides(

@@ -239,6 +239,12 @@ class OverrideEditor(OverrideView):
             return blocked
         raise _build_contention_error()
 
+    def would_change_attempts(self, request: AttemptRequest) -> bool:
+        """Return whether ``change_attempts`` would store anything. This also works in a dry run."""
+        current = self.read_rules()
+        node_data = list(self.read_nodes(self.inventory.nodes, request.keys | _list_attempted_keys(current)))
+        return not request.edit(self._build_attempt_editor(current, current, node_data)).is_same_version(current)
+
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules for ``nodes``, and return any errors.
 

@@ -72,16 +72,6 @@ class Rendering:
     blocked_changes: BlockedChanges = NOTHING_BLOCKED
     stopped: Mapping[Rule | RawAddress, Attempt] = field(default_factory=dict)
 
-    @property
-    def unstoppable(self) -> list[RawAddress]:
-        """The raw overrides that failed in a rollout, but that the node still receives.
-
-        Rendering cannot hide a raw override that adds a new top-level key or is stored at the node's own level. See
-        ``find_covering_block``.
-        """
-        blocked_raw = self.blocked_changes.raw.items()
-        return [address for address, attempt in blocked_raw if attempt.needs_retry and address not in self.stopped]
-
     @cached_property
     def effective(self) -> Documents:
         """The data that the node's files should contain."""
@@ -239,9 +229,7 @@ def _keep_stable_overrides(
         elif rule.key[:1] in changes.keys and creates_partial_mapping(data, rule, rules):
             # The rule for the whole mapping is blocked, so this rule would create an incomplete mapping.
             stopped[rule] = changes.keys[rule.key[:1]]
-    for raw in desired.raw:
-        if raw.address in changes.raw and find_covering_block(data, raw) is not ABSENT:
-            stopped[raw.address] = changes.raw[raw.address]
+    stopped |= {address: attempt for address, attempt in changes.raw.items() if address not in changes.unstoppable}
     return sorted((rule for rule in rules if rule not in stopped), key=lambda rule: rule.precedence), stopped
 
 

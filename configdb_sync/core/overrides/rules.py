@@ -25,7 +25,7 @@ from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.service_options import format_option_texts, iter_option_parameters
 from configdb_sync.errors import ConfigDBError
 
@@ -374,11 +374,13 @@ class Failure:
 class FailedValue(Failure):
     """One value of a failed change, as shown in plans, reports and findings.
 
-    ``key`` and ``label`` have the same meaning as in ``AttemptedValue``.
+    ``key`` and ``label`` have the same meaning as in ``AttemptedValue``. ``unstoppable`` is the location of a raw
+    override that sets the value and cannot be blocked, or None if the value is blocked.
     """
 
     key: KeyPath
     label: str
+    unstoppable: RawAddress | None = None
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -141,6 +141,11 @@ class StableFinder:
         is_deployed = entry.repeats_fuel or not entry.state.is_outstanding
         return self.identify(data, key, entry.digest) if is_deployed else None
 
+    def is_deployed(self, data: NodeData, key: KeyPath) -> bool:
+        """Return whether the tracker shows that a node has deployed the newest version of a key's overrides."""
+        entry = self.get_entry(data, key)
+        return entry is not None and not entry.state.is_outstanding and not self.is_fallback(data, key, entry.digest)
+
     def is_fallback(self, data: NodeData, key: KeyPath, digest: str) -> bool:
         """Return whether ``digest`` identifies an older value that a node keeps because the key is blocked."""
         return (

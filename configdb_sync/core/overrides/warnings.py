@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.blocking import (
     FAILURE_HINT,
     UNFINISHED_CAUSE,
     UNFINISHED_HINT,
+    describe_unstoppable,
     is_for_missing_service,
 )
 from configdb_sync.core.overrides.derived_values import (
@@ -37,7 +38,7 @@ from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBa
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value
-from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rules import FailedValue, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
 
@@ -124,12 +125,13 @@ def describe_change(key: KeyPath) -> str:
     return f"the change of {format_key(key)}"
 
 
-def describe_failure(failure: Failure, subject: str) -> str:
+def describe_failure(failure: FailedValue, subject: str) -> str:
     """Return a message that explains where, when and why a change failed, and how to continue.
 
     ``subject`` is the phrase that refers to the change in the message.
     """
-    return f"{subject} failed {failure.circumstances}, so it will not be applied to more nodes; {FAILURE_HINT}"
+    advice = describe_unstoppable(failure.unstoppable) if failure.unstoppable else FAILURE_HINT
+    return f"{subject} failed {failure.circumstances}; {advice}"
 
 
 def describe_unfinished_change(key: KeyPath) -> str:
@@ -139,17 +141,20 @@ def describe_unfinished_change(key: KeyPath) -> str:
 
 def find_blocked_change_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
     """Yield a warning for each change that is blocked on the node because its rollout has not succeeded (U39)."""
-    for failure in rendering.blocked_changes.failures:
-        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, describe_change(failure.key)))
-    for key in rendering.blocked_changes.unfinished_keys:
+    blocked = rendering.blocked_changes
+    for failure in blocked.failures:
+        if failure.unstoppable is None:
+            subject = f"{describe_change(failure.key)} is blocked, because it"
+            yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, subject))
+    for key in blocked.unfinished_keys:
         yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
-    for address in rendering.unstoppable:
-        message = (
-            f"the raw override of {format_key([address.key])} {address.location} contains a value that failed in a"
-            " deployment. Fuel's next deployment would use that value again. Remove the raw override with"
-            " `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the environment level)"
-        )
-        yield OverrideWarning(WarningKind.FAILED, (address.key,), message, address.levels, address.data_source)
+    for address in sorted(blocked.unstoppable):
+        key, attempt = (address.key,), blocked.raw[address]
+        kind, event = WarningKind.UNFINISHED, "has not passed a rollout"
+        if attempt.failure and attempt.needs_retry:
+            kind, event = WarningKind.FAILED, f"failed {attempt.failure.circumstances}"
+        message = f"{describe_change(key)} {event}; {describe_unstoppable(address)}"
+        yield OverrideWarning(kind, key, message, address.levels, address.data_source)
 
 
 def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:

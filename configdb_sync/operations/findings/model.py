@@ -14,6 +14,7 @@ import msgspec
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.core.overrides.blocking import FAILURE_HINT, NOT_BLOCKED
 from configdb_sync.errors import identify_cause
 
 
@@ -75,7 +76,7 @@ HEADLINES = {
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "overrides hide values that Fuel has changed",
-    FindingKind.VALUE_FAILED: "a change failed and is blocked on the remaining nodes",
+    FindingKind.VALUE_FAILED: "a change failed",
     FindingKind.ROLLOUT_UNFINISHED: "changes are blocked until a rollout succeeds",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.ROLE_MISMATCH: "node roles differ between the Hiera files and Fuel",
@@ -173,6 +174,13 @@ def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
     for finding in findings:
         groups[finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(finding)
     return sorted(groups.values(), key=lambda group: group[0].kind is FindingKind.PENDING)
+
+
+def describe_failed_value(finding: Finding) -> str:
+    """Return the text of a ``value-failed`` finding, including whether the value can still spread (U39)."""
+    if NOT_BLOCKED in finding.text:
+        return finding.text
+    return f"{finding.text}. The change will not be applied to more nodes; {FAILURE_HINT}"
 
 
 def describe_drift_choices(environment: object) -> str:

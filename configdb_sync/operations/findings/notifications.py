@@ -11,14 +11,21 @@ from itertools import groupby
 
 from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.core.overrides.blocking import NOT_BLOCKED
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.operations.findings.detection import abbreviate_names
-from configdb_sync.operations.findings.model import HEADLINES, ROLLOUT_KINDS, Finding, FindingKind
+from configdb_sync.operations.findings.model import (
+    HEADLINES,
+    ROLLOUT_KINDS,
+    Finding,
+    FindingKind,
+    describe_failed_value,
+)
 from configdb_sync.operations.findings.store import FindingStore
 
 _MAX_TEXT_LENGTH = 160
 _MAX_FAILED_VALUES = 3
-_MAX_FAILURE_LENGTH = 350
+_MAX_FAILURE_LENGTH = 500
 _DELAYS = dict.fromkeys((FindingKind.NOT_DEPLOYED, FindingKind.ROLLOUT_UNFINISHED), timedelta(hours=1))
 """How long a finding must be open before it is posted. These findings are expected while a rollout is running."""
 
@@ -73,7 +80,11 @@ def _format_subjects(findings: Sequence[Finding]) -> str:
     """Format the affected nodes or keys. If there are none, return the text of the first finding."""
     if findings[0].kind is FindingKind.VALUE_FAILED:
         # Include the details, because this may be the only warning that a user sees before pressing Deploy Changes.
-        return "; ".join(sanitize_line(entry.text, _MAX_FAILURE_LENGTH) for entry in findings[:_MAX_FAILED_VALUES])
+        spreading_first = sorted(findings, key=lambda entry: NOT_BLOCKED not in entry.text)[:_MAX_FAILED_VALUES]
+        text = ". ".join(
+            shorten_message(describe_failed_value(entry), _MAX_FAILURE_LENGTH) for entry in spreading_first
+        )
+        return add_environment(text, findings[0].environment)
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
     description = shorten_message(findings[0].text, _MAX_TEXT_LENGTH)
     if len(node_ids) > 1:

@@ -16,10 +16,9 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.rules import Attempt, Rule, Scope
+from configdb_sync.core.overrides.rules import Attempt, AttemptedValue, Rule, Scope
 from configdb_sync.core.overrides.warnings import (
     WarningKind,
-    describe_change,
     describe_failure,
     describe_unfinished_change,
 )
@@ -32,6 +31,7 @@ _PER_OVERRIDE_KINDS = {
     WarningKind.SHADOWED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
     WarningKind.EXPIRED: FindingKind.OVERRIDE_EXPIRED,
 }
+_BLOCKED_WARNINGS = frozenset({WarningKind.FAILED, WarningKind.UNFINISHED})
 _PER_NODE_KINDS = {
     WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
     WarningKind.GLOBALS_STALE: FindingKind.GLOBALS_STALE,
@@ -162,15 +162,23 @@ class OverrideFindings:
 
     def _find_blocked_changes(self) -> list[Finding]:
         """Return a finding for each change that the plan reports as blocked on at least one node."""
-        messages = {warning.message for node in self.plan.nodes for warning in node.warnings}
-        values = {}
+        warnings = {
+            warning for node in self.plan.nodes for warning in node.warnings if warning.kind in _BLOCKED_WARNINGS
+        }
+        values: dict[AttemptedValue, Attempt] = {}
         for attempt in self.attempts:
             for value in attempt.values:
-                if attempt.failure and describe_failure(attempt.failure, describe_change(value.key)) in messages:
-                    values[value] = replace(attempt, is_corrected=False)
-                elif describe_unfinished_change(value.key) in messages:
-                    values.setdefault(value, replace(attempt, failure=None))
-        return collect_blocked_findings(self.plan.environment, BlockedChanges(values=values))
+                for warning in (warning for warning in warnings if warning.key == value.key):
+                    if warning.kind is WarningKind.UNFINISHED:
+                        values.setdefault(value, replace(attempt, failure=None))
+                    elif attempt.failure and attempt.failure.circumstances in warning.message:
+                        values[value] = replace(attempt, is_corrected=False)
+        unstoppable = frozenset(
+            RawAddress(warning.data_source, warning.scope, warning.key[0])
+            for warning in warnings
+            if warning.data_source and not isinstance(warning.scope, Scope)
+        )
+        return collect_blocked_findings(self.plan.environment, BlockedChanges(values=values, unstoppable=unstoppable))
 
     def _find_stale_values(self) -> Iterator[Finding]:
         """Yield a finding for each outdated value on a node, such as an old value that an override preserves."""
@@ -190,6 +198,8 @@ def collect_blocked_findings(environment_id: int, blocked: BlockedChanges) -> li
     findings = []
     for failure in blocked.failures:
         text = f"{failure.label} failed {failure.circumstances}"
+        if failure.unstoppable:
+            text = describe_failure(failure, failure.label)
         findings.append(Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key)))
     for key in blocked.unfinished_keys:
         text = describe_unfinished_change(key)

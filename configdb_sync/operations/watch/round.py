@@ -50,7 +50,7 @@ from configdb_sync.operations.findings.lifecycle import (
     record_checked_nodes,
     record_removed_nodes,
 )
-from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
+from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.overrides import OverrideFindings
 from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
 
@@ -120,7 +120,6 @@ class Watch:
         open_run: Opens a sync run, which is used only to compute a plan.
         refresh_deployments: Updates the deployment states of the overridden keys, and resolves their findings.
         open_view: Opens the environment's overrides for reading.
-        check_outages: Rechecks the services that were down after earlier rollouts, and returns findings for them.
         check_options: Checks the service options on the given nodes, and marks manually edited options as undeployed.
     """
 
@@ -130,7 +129,6 @@ class Watch:
     limits: WatchLimits
     refresh_deployments: Callable[[int], DeploymentSummary]
     open_view: Callable[[int], AbstractContextManager[OverrideView]]
-    check_outages: Callable[[int], list[Finding]]
     check_options: Callable[[int, Collection[str]], None]
 
     @contextmanager
@@ -186,7 +184,13 @@ class Watch:
             self._store, environment_id, findings, overrides, has_evaluated_nodes=plan_findings.has_evaluated_nodes
         )
 
-        exit_code = get_findings_exit_code([*findings, *self.check_outages(environment_id)], plan_findings.failure)
+        # The caller has already updated the findings about rollouts, which a plan cannot detect.
+        rollout_findings = [
+            finding
+            for finding in self._store.list_open(environment_id)
+            if finding.kind in {*JOURNAL_KINDS, FindingKind.STAGE_MISSED}
+        ]
+        exit_code = get_findings_exit_code([*findings, *rollout_findings], plan_findings.failure)
         failure_text = "" if plan_findings.failure is None else findings[0].text
         watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
         if overrides is not None:

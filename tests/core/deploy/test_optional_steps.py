@@ -22,6 +22,7 @@ TRACKER = "core.overrides.tracking.recorders.SyncTracker"
 OBSERVE_KEYS = "core.sync.write.apply.observe_keys"
 OPTIONAL_FUNCTIONS = {
     Step.TRACKING: [OBSERVE_KEYS, f"{TRACKER}.load_digests", f"{TRACKER}.record"],
+    Step.ROLLOUTS: ["api.wiring.rollout_history.forget_reinstalled_nodes"],
     Step.COUNTS: [
         "core.overrides.tracking.equivalent_nodes._digest_node",
         "core.sync.write.apply.list_pending_keys",

@@ -123,4 +123,4 @@ def test_notification_is_short_for_every_kind_of_finding(kind: FindingKind) -> N
     assert text.startswith("ConfigDB, environment 5 (lab): ")
     assert ("`configdb-sync status`" if kind in ROLLOUT_KINDS else "`configdb-sync watch --last --env 5`") in text
     # A failed value comes with where, when and why it failed.
-    assert len(text) < (480 if kind is FindingKind.VALUE_FAILED else 330)
+    assert len(text) < (620 if kind is FindingKind.VALUE_FAILED else 330)

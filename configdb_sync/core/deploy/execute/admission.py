@@ -101,7 +101,8 @@ def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
                 )
             )
         return
-    retried = [failure for failure in blocked.failures if report.plan.is_retry and failure in report.plan.failures]
+    retried_labels = {failure.label for failure in report.plan.failures if report.plan.is_retry}
+    retried = [failure for failure in blocked.failures if failure.label in retried_labels]
     rollout.report = replace(report, failures=(*report.failures, *retried), unfinished_keys=blocked.unfinished_keys)
 
 

@@ -27,6 +27,7 @@ from configdb_sync.core.deploy.execute.shared_steps import (
     close_batch,
     find_withdrawn_options,
     inspect_batch,
+    list_outages,
     report_outcome,
     run_probe,
 )
@@ -62,14 +63,15 @@ def finish_direct(rollout: Rollout, open_batch: OpenBatch) -> None:
     if batch.is_control_plane and passed_ids != batch.keys.keys():
         passed_ids = set()
     rollback = None
-    if failed_ids := batch.keys.keys() - passed_ids:
-        peer_ids = open_batch.services.keys() - batch.keys.keys()
+    # A node that is unreachable or booting cannot be rolled back. The next rollout starts with that node.
+    if failed_ids := batch.keys.keys() - passed_ids - result.lost_ids:
+        peer_ids = open_batch.services.keys() - batch.keys.keys() - result.lost_ids
         rollback = replace(open_batch.select(failed_ids | peer_ids), is_rolling_back=True)
 
     rollout.tracker.record_written(batch.select(passed_ids).keys)
     rollout.tracker.record_options(batch.select(passed_ids).keys, result.unread)
     record_failure(rollout, batch, result.failed, passed_ids)
-    close_batch(rollout, batch, result.down, rollback)
+    close_batch(rollout, batch, result, rollback)
     if rollback:
         _roll_back(rollout, rollback)
     for node_id in result.failed.keys() & batch.keys.keys():
@@ -109,7 +111,8 @@ def resume_direct(rollout: Rollout, open_batch: OpenBatch) -> None:
         raise UnsafeError(describe_missing_probe(batch.keys), hint=MISSING_PROBE_HINT)
     needs_rollback = open_batch.is_rolling_back or bool(withdrawn)
     if not (needs_rollback or rollout.allow_degraded):
-        rollout.health.check_peers([batch], rollout.target.plan().members, conditions)
+        baseline = {item for node_id in batch.keys for item in open_batch.services.get(node_id, ())}
+        rollout.health.check_peers([batch], rollout.target.plan().members, conditions, baseline)
     rollout.has_started = True
     if open_batch.is_rolling_back:
         rollout.add_errors(RolloutFailedError("an earlier rollout was interrupted during a rollback"))
@@ -143,7 +146,7 @@ def _abandon(rollout: Rollout, open_batch: OpenBatch, withdrawn: Collection[tupl
         except RolloutFailedError as error:
             rollout.add_errors(error)
 
-    down = check_health(rollout, open_batch)
+    down = list_outages(open_batch.services, check_health(rollout, open_batch))
     journal = rollout.transactions.journal
     journal.save(journal.load().close_batch(batch, down).add_unrestored(unchanged.select(failures)))
     rollout.discard_copies(batch.keys.keys() - failures.keys())
@@ -182,7 +185,7 @@ def _roll_back(rollout: Rollout, open_batch: OpenBatch) -> None:
         except RolloutFailedError as error:
             rollout.add_errors(error)
 
-    down = check_health(rollout, open_batch, is_rollback=True)
+    down = list_outages(open_batch.services, check_health(rollout, open_batch))
     recovered_ids = restored_ids - down.keys()
     if recovered_ids and not run_probe(rollout, open_batch, recovered_ids):
         down |= dict.fromkeys(recovered_ids, frozenset({PROBE_ITEM}))
@@ -207,7 +210,7 @@ def restore_leftovers(rollout: Rollout, batch: Batch) -> None:
     options = {node_id: unrestored[node_id] for node_id in batch.keys if node_id in unrestored}
     failures = rollout.services.restore_options(options)
     for node_id in options.keys() - failures.keys():
-        rollout.services.notes.append((node_id, "restored the options that an earlier rollback failed to restore"))
+        rollout.services.actions.append((node_id, "restored the options that an earlier rollback failed to restore"))
     for node_id, error in failures.items():
         if batch.is_direct:
             raise RolloutFailedError(

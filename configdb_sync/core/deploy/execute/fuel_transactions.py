@@ -6,7 +6,7 @@ find the transaction and resume monitoring it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from configdb_sync.basics.common import failpoints
@@ -106,6 +106,10 @@ class FuelTransactions:
         except (BusyError, SettingsError, UnsafeError) as error:
             return [f"nothing can be deployed now: {error}"]
         return saved.list_warnings()
+
+    def list_nodes(self) -> Sequence[NailgunNode]:
+        """Return the environment's nodes."""
+        return self.nailgun.list_nodes(self.environment_id)
 
     def find_conditions(self) -> dict[str, NodeCondition]:
         """Return the status of each node according to Nailgun and the rollout journal, by node ID."""

@@ -19,7 +19,6 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.journal import OpenBatch
@@ -27,6 +26,7 @@ from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.errors import NodeError, PlanChangedError
+from configdb_sync.fuel.nodes.readiness import is_own_probe
 
 
 class BatchResult(NamedTuple):
@@ -37,21 +37,22 @@ class BatchResult(NamedTuple):
         down: The health items that are no longer healthy, by node ID. Includes other members of the same cluster.
         unread: The Puppet resource types (such as ``nova_config``) with changes that may not be in effect yet, by node
             ID.
-        failed: The part of ``down`` that is attributed to this batch's change. For example, a failed ``--check``
-            command is not attributed to a batch that repairs an already broken node.
+        failed: The unhealthy items that are attributed to this batch's change, by node ID. For example, a failed
+            ``--check`` command is not attributed to a batch that repairs an already broken node.
+        lost_ids: The nodes that stopped responding or rebooted, so that their checks are unfinished.
     """
 
     healthy_ids: set[str]
     down: Mapping[str, frozenset[str]]
     unread: Mapping[str, Collection[str]]
     failed: Mapping[str, frozenset[str]]
+    lost_ids: set[str]
 
 
 def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
     """Return the services and other health items that must be healthy after a batch, by node ID."""
     down = rollout.transactions.journal.load().stopped_services
-    options = {option for node_options in batch.known_options.values() for option in node_options}
-    programs = {program for option in options for program in list_affected_programs(*option)}
+    programs = {program for node_id in batch.keys for program in batch.list_programs(node_id)}
     baseline = rollout.health.take_baseline(batch.node_ids, down, programs if batch.is_direct else None)
     if batch.is_control_plane:
         members = rollout.report.plan.members
@@ -146,36 +147,51 @@ def inspect_batch(
     a task or a restart failed                  none
     another cluster member has a service down   none
     the ``--check`` command failed              none
+    node 5 stopped responding or rebooted       4
     ==========================================  =============
 
     Args:
         unread: The result of ``activate_options``, or None if any earlier step failed.
         check_interruption: Called while waiting. It may raise an exception to abort the check.
     """
-    node_ids = set(open_batch.batch.keys)
-    down = check_health(rollout, open_batch, check_interruption)
-    has_harmed_peer = not down.keys() <= node_ids
+    batch, node_ids = open_batch.batch, set(open_batch.batch.keys)
+    broken_probes = {
+        item for node_id in node_ids for item in rollout.health.get_sample(node_id).broken if is_own_probe(item)
+    }
+    stopped = check_health(rollout, open_batch, check_interruption, applied=None if unread is None else batch)
+    has_harmed_peer = not stopped.keys() <= node_ids
     healthy_ids = set()
     if unread is not None and not has_harmed_peer:
-        healthy_ids = node_ids - {*down, *unsynced_ids}
+        healthy_ids = node_ids - {*stopped, *unsynced_ids}
     down_before = rollout.transactions.journal.load().stopped_services
-    is_repair = any(
+    still_broken = broken_probes & {item for node_id in node_ids for item in rollout.health.get_sample(node_id).broken}
+    rollout.unrepaired_probes |= still_broken
+    is_repair = broken_probes != still_broken or any(
         rollout.health.unstable.get(node_id) or down_before.get(node_id, frozenset()) - {PROBE_ITEM}
         for node_id in node_ids
     )
     rollout.health.review_unstable(sorted(healthy_ids, key=natural_sort_key))
-    if healthy_ids and not run_probe(rollout, open_batch, healthy_ids, check_interruption):
-        down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
-        healthy_ids = set()
     # Do not mark the values as failed if --check was missing. The same applies if the command failed during a repair,
     # because other nodes may still be broken. The change then remains blocked, but does not require --retry.
     can_probe_blame = rollout.probe is not None and not is_repair
-    failed = {node_id: items for node_id, items in down.items() if can_probe_blame or items != {PROBE_ITEM}}
+    if healthy_ids and not run_probe(rollout, open_batch, healthy_ids, check_interruption):
+        if lost := rollout.health.find_lost(healthy_ids):
+            rollout.add_errors(*rollout.health.describe_stopped(lost, batch))
+            can_probe_blame = False
+        stopped |= {**dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM})), **lost}
+        healthy_ids = set()
+    lost_ids = {node_id for node_id, items in stopped.items() if isinstance(items, NodeError)}
+    failed = {
+        node_id: items
+        for node_id, items in stopped.items()
+        if not isinstance(items, NodeError) and (can_probe_blame or items != {PROBE_ITEM})
+    }
+    down = list_outages(open_batch.services, stopped)
     # If a retry fails before the --check command runs, keep the record of the command's earlier failure.
     for node_id in node_ids - healthy_ids:
         if PROBE_ITEM in down_before.get(node_id, ()):
             down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}
-    return BatchResult(healthy_ids, down, unread or {}, failed)
+    return BatchResult(healthy_ids, down, unread or {}, failed, lost_ids)
 
 
 def check_health(
@@ -183,21 +199,38 @@ def check_health(
     open_batch: OpenBatch,
     check_interruption: Callable[[], None] | None = None,
     *,
-    is_rollback: bool = False,
-) -> dict[str, frozenset[str]]:
-    """Check the nodes, and report any services or other health items that are no longer healthy.
-
-    Returns these items by node ID. If a node does not respond, all items expected on that node are treated as
-    unhealthy.
-    """
+    applied: Batch | None = None,
+) -> dict[str, frozenset[str] | NodeError]:
+    """Check the nodes, and report any unhealthy services. See ``HealthMonitor.find_stopped`` for the result."""
     baseline = {
         node_id: items for node_id in open_batch.services if (items := open_batch.services[node_id] - {PROBE_ITEM})
     }
-    stopped = rollout.health.find_stopped(baseline, open_batch.batch.keys, check_interruption)
-    # List outages first, because they are more urgent than task errors.
-    errors = (*rollout.health.describe_stopped(stopped, is_rollback=is_rollback), *rollout.report.errors)
-    rollout.report = replace(rollout.report, errors=errors)
-    return {node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()}
+    stopped = rollout.health.find_stopped(baseline, open_batch.batch.keys, check_interruption, applied)
+    errors = tuple(rollout.health.describe_stopped(stopped, open_batch.batch, is_rollback=open_batch.is_rolling_back))
+    # List outages first, because they are more urgent than task errors. A rollback's outage follows its cause.
+    earlier = rollout.report.errors
+    rollout.report = replace(
+        rollout.report, errors=earlier + errors if open_batch.is_rolling_back else errors + earlier
+    )
+    return stopped
+
+
+def list_outages(
+    baseline: Mapping[str, frozenset[str]], stopped: Mapping[str, frozenset[str] | NodeError]
+) -> dict[str, frozenset[str]]:
+    """Return the items to record as down after a health check, so that the next rollout expects them, by node ID.
+
+    If a node's check is unfinished, all of its items are included. A probe that has never passed is not an outage,
+    because reverting the change cannot make it pass.
+    """
+    outages = {}
+    for node_id, items in stopped.items():
+        expected = baseline.get(node_id, frozenset())
+        if isinstance(items, NodeError):
+            outages[node_id] = expected - {PROBE_ITEM}
+        elif broken := frozenset(item for item in items if item in expected or not is_own_probe(item)):
+            outages[node_id] = broken
+    return outages
 
 
 def run_probe(
@@ -219,9 +252,7 @@ def run_probe(
     return True
 
 
-def close_batch(
-    rollout: Rollout, batch: Batch, down: Mapping[str, frozenset[str]], rollback: OpenBatch | None = None
-) -> None:
+def close_batch(rollout: Rollout, batch: Batch, result: BatchResult, rollback: OpenBatch | None = None) -> None:
     """Mark a batch as finished in the rollout journal.
 
     ``rollback`` is the rollback to perform next, if any. It is saved in the same journal update, so that it cannot be
@@ -229,7 +260,11 @@ def close_batch(
     """
     rollout.tracker.record_unverified(dict.fromkeys(batch.keys))
     journal = rollout.transactions.journal
-    journal.save(replace(journal.load().close_batch(batch, down), open_batch=rollback))
+    entry = journal.load().close_batch(batch, result.down)
+    if batch.is_direct:
+        entry = entry.add_unrestored(batch.select(result.lost_ids))
+    journal.save(replace(entry, open_batch=rollback))
+    rollout.lost_ids |= result.lost_ids
 
 
 def report_outcome(

@@ -80,7 +80,7 @@ def finish_transaction(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: b
         rollout.tracker.record_batch(deployed, history_id, checks.unread)
     record_failure(rollout, changed_batch, checks.failed, checks.healthy_ids, failed_tasks)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
-    close_batch(rollout, open_batch.batch, checks.down)
+    close_batch(rollout, open_batch.batch, checks)
     rollout.discard_copies(leftover_ids)
     report_outcome(rollout, open_batch.batch, checks.healthy_ids, checks.unread)
 

@@ -12,8 +12,10 @@ from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
 from configdb_sync.core.deploy.plan import Batch, BatchSize, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.prepare.service_starts import iter_started_daemons
 from configdb_sync.core.deploy.prepare.traffic_hazards import match_keys
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions, list_warnings
+from configdb_sync.core.overrides.blocking import merge_failures
 from configdb_sync.core.overrides.service_options import ServiceOption
 
 
@@ -83,6 +85,9 @@ def build_plan(
     # Include cluster members outside the plan, because they must keep serving during the rollout.
     members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
     pending_ids = frozenset(changes.node.id for changes in scope.selected if changes.is_pending)
+    errors = [group.error for group in groups if group.error]
+    if not options.is_noop:
+        errors += _refuse_after_lost_nodes(scope)
     plan = RolloutPlan(
         environment_id,
         batches=batches,
@@ -93,11 +98,12 @@ def build_plan(
         pending_ids=pending_ids.difference(scope.left_out),
         members=members,
         together_reasons={changes.node.id: group.reason for group in groups if group.reason for changes in group.nodes},
-        errors=tuple(group.error for group in groups if group.error),
+        errors=tuple(errors),
         listed_options=dict(_iter_listed_options(scope.planned)),
-        failures=tuple(dict.fromkeys(failure for changes in scope.selected for failure in changes.failures)),
+        failures=merge_failures(failure for changes in scope.selected for failure in changes.failures),
         is_retry=options.is_retry,
         restarts={changes.node.id: changes.restarts for changes in scope.planned if changes.restarts is not None},
+        starts={changes.node.id: frozenset(iter_started_daemons(changes)) for changes in scope.planned},
         values={changes.node.id: changes.values for changes in scope.planned},
         repair_ids=frozenset() if options.is_noop else _find_repair_ids(scope.planned, selected_ids),
     )
@@ -122,6 +128,21 @@ def _find_scope(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | No
         elif is_due:
             scope.planned.append(changes)
     return scope
+
+
+def _refuse_after_lost_nodes(scope: _Scope) -> Iterator[str]:
+    """Yield an error for each node that went offline before its check ended, if its change would reach more nodes.
+
+    The change itself may have cut the node off, and would then do the same to one more node in each rollout.
+    """
+    planned_effects = {key.effect for changes in scope.planned for key in changes.keys}
+    for changes in scope.selected:
+        is_lost = changes.condition.down and not changes.condition.is_online
+        if is_lost and any(key.effect in planned_effects and not key.is_pending for key in changes.keys):
+            yield (
+                f"node {changes.node.id} has received this change, but went offline before it passed its checks. Deploy"
+                " again when the node is online, or use --node to select only the other nodes"
+            )
 
 
 def _find_repair_ids(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | None) -> frozenset[str]:
@@ -193,8 +214,8 @@ def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
         # Writing options does not create accounts, so a node that would reveal a bad value may precede the primary.
         idle_count = 0 if changes.direct_obstacle else len(changes.idle_agents)
-        urgency = not condition.down, not condition.has_failed, len(changes.unused_options), idle_count, not is_primary
-        return *urgency, natural_sort_key(changes.node.id)
+        urgency = not condition.down, not condition.has_failed, not changes.is_started
+        return *urgency, len(changes.unused_options), idle_count, not is_primary, natural_sort_key(changes.node.id)
 
     return sorted(members, key=rank)
 
@@ -225,13 +246,14 @@ def _split_into_batches(
     nodes: Sequence[NodeChanges], size: BatchSize, direct_ids: Collection[str]
 ) -> Iterator[list[NodeChanges]]:
     """Yield one batch per canary node, and then batches of the remaining nodes. Option-only batches come last."""
-    # Failed nodes come first, so that a second attempt does not put other nodes at risk. A node whose service is
-    # stopped cannot test a value, so it comes after the nodes that can.
+    # Failed and unfinished nodes come first, so that a second attempt does not put other nodes at risk. A node whose
+    # service is stopped cannot test a value, so it comes after the nodes that can.
     ordered = sorted(
         nodes,
         key=lambda changes: (
             not changes.condition.has_failed,
             changes.node.id in direct_ids,
+            not changes.is_started,
             len(changes.unused_options),
             natural_sort_key(changes.node.id),
         ),

@@ -138,9 +138,7 @@ class ChangeFinder:
                 awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
                 condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
                 failures=present.blocked_changes.failures,
-                has_failed_value_in_files=any(
-                    is_overlapping(key, blocked) for blocked in rendering.blocked_changes.keys for key in pending_keys
-                ),
+                has_failed_value_in_files=_would_sync_remove_blocked_value(rendering, pending_keys),
                 is_pending=bool(pending_keys)
                 or any(key.is_pending for key in keys)
                 or any(entry.repeats_fuel and synced_digests.get(entry.key) != entry.digest for entry in entries),
@@ -278,15 +276,24 @@ def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
     return entry.state.is_outstanding and not is_in_use
 
 
+def _would_sync_remove_blocked_value(rendering: Rendering, pending_keys: Collection[KeyPath]) -> bool:
+    """Return whether a sync would remove a blocked value from a node's files, without adding an unstoppable one."""
+    blocked = rendering.blocked_changes
+    if any(key[0] == address.key for address in blocked.unstoppable for key in pending_keys):
+        return False
+    return any(is_overlapping(key, blocked_key) for blocked_key in blocked.keys for key in pending_keys)
+
+
 def _refuse_unstoppable_values(
     condition: NodeCondition, rendering: Rendering, keys: Collection[ChangedKey]
 ) -> NodeCondition:
     """Mark a node as not deployable if its deployment would apply a failed value from a raw override."""
-    for address in rendering.unstoppable:
-        if not condition.obstacle and any(key.path == (address.key,) for key in keys):
+    blocked = rendering.blocked_changes
+    for address in sorted(blocked.unstoppable):
+        is_due = any(key.path == (address.key,) for key in keys)
+        if is_due and blocked.raw[address].needs_retry and not condition.obstacle:
             return condition._replace(
-                obstacle=f"the raw override {address.location} contains a value that failed in an earlier deployment;"
-                " correct it, or use --retry"
+                obstacle=f"the raw override {address.location} contains a value that failed in an earlier rollout"
             )
     return condition
 

@@ -199,6 +199,7 @@ class DeploymentTracker:
                 keys = transitions.add_sync(node.keys, observation, stage, since)
                 keys = transitions.mark_found_keys_as_read(node.keys, keys, observation)
                 is_new |= observation.is_new
+                node = replace(node, unverified=None) if observation.is_new else node
             return replace(node, keys=keys, is_new=is_new, unwatched_id=unwatched_id or node.first_unwatched_id)
 
         self._update_nodes({*by_node, *unchanged_ids}, add_sync)
@@ -275,6 +276,10 @@ class DeploymentTracker:
     def list_unverified(self) -> dict[str, UnverifiedChange]:
         """Return the changes that Fuel applied to already deployed nodes outside of a rollout, by node ID (U42)."""
         return {node_id: node.unverified for node_id, node in self.load().items() if node.unverified}
+
+    def list_unchecked(self) -> dict[str, UnverifiedChange]:
+        """Return the unverified changes whose daemons have not been checked since Fuel applied them, by node ID."""
+        return {node_id: change for node_id, change in self.list_unverified().items() if not change.is_checked}
 
     def record_unverified(self, changes: Mapping[str, UnverifiedChange | None]) -> None:
         """Store the changes that no rollout has verified, by node ID. None removes a node's entry."""

@@ -24,6 +24,7 @@ from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
+    NO_OVERRIDE,
     NOT_WRITTEN,
     DeploymentState,
     KeyChange,
@@ -84,6 +85,10 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
 
     ``since`` is the ID of the first transaction that can deploy the synced values, or None if it is unknown.
     """
+    if observation.is_new:
+        # A reinstalled node has no earlier values to keep or to revert.
+        current_keys = tuple(observed for observed in observation.keys if observed.digest != NO_OVERRIDE)
+        keys, observation = (), observation._replace(keys=current_keys)
     old_keys = {entry.key: entry for entry in keys}
     new_keys = []
     for observed in observation.keys:
@@ -91,7 +96,7 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         if old is not None and _was_removed_by_task(old, observed):
             old = replace(old, digest=observed.digest)
         is_lost = _was_lost(observed, None if observation.was_wiped else stage)
-        if old is None or old.digest != observed.digest or observation.is_new or is_lost:
+        if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
         elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
@@ -186,10 +191,10 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
         options=observed.options,
         dropped_options=former_options - observed.options,
         is_initial=is_initial and bool(observed.options),
-        awaits_agent_tasks=old is not None and old.awaits_agent_tasks and not is_new_node,
+        awaits_agent_tasks=old is not None and old.awaits_agent_tasks,
         data_sources=observed.changed_sources.union(() if old is None else old.data_sources),
     )
-    return entry if old is None or is_new_node else _remember_values_in_use(entry, old)
+    return entry if old is None else _remember_values_in_use(entry, old)
 
 
 def _remember_values_in_use(entry: KeyDeployment, old: KeyDeployment) -> KeyDeployment:

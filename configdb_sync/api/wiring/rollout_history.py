@@ -1,0 +1,150 @@
+"""Keep the rollout history up to date in the ``pre`` stage, after a deployment and in ``watch`` (U39)."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Collection
+from pathlib import Path
+
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import get_provider
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
+from configdb_sync.core.deploy.history import RolloutHistory
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
+from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
+from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.core.sync.run import Run
+from configdb_sync.errors import UnknownNameError
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import is_rollout_locked
+from configdb_sync.operations.findings.lifecycle import record_outages
+from configdb_sync.operations.findings.model import BLOCKED_KINDS
+from configdb_sync.operations.findings.store import FindingStore
+
+_GLOBALS_FILE = f"{GLOBALS}.yaml"
+_POLL_SECONDS = 10.0
+
+
+def change_attempts(session: Session, environment_id: int, request: AttemptRequest) -> BlockedChanges:
+    """Record a rollout event under the environment lock. See ``OverrideEditor.change_attempts``."""
+    with open_view(session, environment_id) as view:
+        # Blocked changes are stored with the rules, in the bookkeeping data source. An environment without that data
+        # source has only raw overrides, and they cannot be blocked.
+        can_record = BOOKKEEPING_DATA_SOURCE in view.storage.definitions
+        if not can_record or not (request.keys or view.read_rules().attempts):
+            return NOTHING_BLOCKED
+    with open_editor(session, environment_id) as editor:
+        return editor.change_attempts(request)
+
+
+def _open_history(session: Session, database: Database, environment_id: int) -> RolloutHistory:
+    """Return an environment's rollout history. It locks the environment only if there is a change to store."""
+
+    def change_if_needed(request: AttemptRequest) -> None:
+        with open_editor(session, environment_id, dry_run=True) as editor:
+            is_needed = bool(editor.read_rules().attempts) and editor.would_change_attempts(request)
+        if is_needed:
+            change_attempts(session, environment_id, request)
+
+    tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
+    return RolloutHistory(tracker, journal, change_if_needed)
+
+
+def review_history(
+    session: Session, database: Database, environment_id: int, source: str | Path, *, wait_seconds: float = 0
+) -> None:
+    """Recheck the nodes that earlier rollouts or deployments left with an open problem, and update the findings.
+
+    Nailgun and the nodes are contacted only if there is such a problem. If Fuel is still deploying after
+    ``wait_seconds``, nothing is checked. Raises ``ConfigDBSyncError``.
+    """
+    history, store = _open_history(session, database, environment_id), FindingStore(database, session.clock)
+    tracker, journal = history.tracker, history.journal
+    record_outages(store, journal)
+    is_blocked = any(finding.kind in BLOCKED_KINDS for finding in store.list_open(environment_id))
+    has_problem = is_blocked or journal.load().node_ids or tracker.list_unchecked()
+    host, clock = socket.gethostname(), session.clock
+    if not has_problem or is_rollout_locked(database, session.state.path, environment_id, host=host, clock=clock):
+        return
+    nailgun = session.connect_nailgun(fail_fast=True)
+    if nailgun is None:
+        return
+    with nailgun:
+        transactions = FuelTransactions(nailgun, environment_id, journal, clock)
+        deadline = clock.monotonic() + wait_seconds
+        while transactions.is_deploying():
+            if clock.monotonic() >= deadline:
+                return
+            clock.sleep(_POLL_SECONDS)
+        nodes = transactions.list_nodes()
+        history.forget_reinstalled(nodes)
+        down, is_online = journal.load().stopped_services, {node.uid: node.online for node in nodes}
+        unchecked = tracker.list_unchecked()
+        due = {node_id: unchecked[node_id] for node_id in unchecked.keys() - down.keys() if is_online.get(node_id)}
+        health = HealthMonitor(get_provider(source).get_services(session), clock)
+        health.recheck_outages(journal, is_online)
+        if due:
+            UnverifiedChangeChecker(tracker, journal, health).record_outages(due)
+        record_outages(store, journal)
+        if is_blocked:
+            tracker.refresh(nailgun, journal.find_own_transaction)
+            history.confirm_deployed(nodes, health)
+
+
+def forget_reinstalled_nodes(session: Session, run: Run) -> None:
+    """Before the ``pre`` stage syncs, delete the rollout history of the nodes that Fuel has just installed.
+
+    Nailgun already lists these nodes as deploying, so they are recognized by their files. The nodes are read only if
+    there is a history. Raises ``ConfigDBSyncError``.
+    """
+    if run.node_list is None or not run.source.supports_writes or run.options.is_narrowed:
+        return  # A stage is narrowed during a rollout's batch, which installs no nodes.
+    environment_id = run.options.environment
+    history = _open_history(session, run.database, environment_id)
+    try:
+        rule_set = OverrideStorage.open(run.client, environment_id).read_rules()
+    except UnknownNameError:
+        return  # The first sync has not created the environment yet.
+    named_ids = history.journal.load().node_ids | _list_named_nodes(rule_set)
+    if not (named_ids or rule_set.attempts):
+        return
+    # A single deployed node shows that the environment was not reset, so normally most nodes need not be read.
+    node_ids = list(run.nodes.list_ids())
+    first_ids = {*node_ids[:1], *named_ids.intersection(node_ids)}
+    erased_ids = _find_erased_nodes(run, first_ids)
+    if erased_ids == first_ids:
+        erased_ids |= _find_erased_nodes(run, set(node_ids) - first_ids)
+    history.forget_reinstalled(run.node_list.nodes, erased_ids)
+    if erased_ids:
+        check_interrupted_batch(session, run.database, environment_id)
+        record_outages(FindingStore(run.database, session.clock), history.journal)
+
+
+def _list_named_nodes(rule_set: RuleSet) -> set[str]:
+    started_ids = {node_id for attempt in rule_set.attempts for node_id in attempt.started_ids}
+    return started_ids.union(node_id for entry in rule_set.stable for node_id in entry.node_ids)
+
+
+def _find_erased_nodes(run: Run, node_ids: Collection[str]) -> set[str]:
+    """Return the nodes on which Fuel's ``globals`` task has not run since they were installed."""
+    erased_ids = set()
+    for snapshot in run.nodes.read(sorted(node_ids)):
+        if isinstance(snapshot, SkippedNode):
+            is_erased = snapshot.is_undeployed
+        elif isinstance(snapshot, NodeSnapshot):
+            is_erased = _GLOBALS_FILE not in snapshot.files and snapshot.find_error(_GLOBALS_FILE) is None
+        else:
+            continue
+        if is_erased:
+            erased_ids.add(snapshot.node_id)
+    return erased_ids

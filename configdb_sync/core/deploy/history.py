@@ -1,0 +1,57 @@
+"""Update the record of earlier rollouts after Fuel has reinstalled or deployed nodes (U39).
+
+The *rollout history* consists of the rollout journal, the recorded attempts and the unverified changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+from functools import cache
+
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.fuel.nailgun.model import NailgunNode
+from configdb_sync.fuel.nailgun.node_list import READY, UNDEPLOYED_STATUSES
+
+
+@dataclass(frozen=True)
+class RolloutHistory:
+    """The rollout history of one environment. Its methods may raise ``ConfigDBSyncError``.
+
+    The ``change_attempts`` callback updates the stored record of blocked changes, as in ``RolloutTarget``.
+    """
+
+    tracker: DeploymentTracker
+    journal: RolloutJournal
+    change_attempts: Callable[[AttemptRequest], object]
+
+    def forget_reinstalled(self, nodes: Sequence[NailgunNode], erased_ids: Collection[str] = ()) -> None:
+        """Delete the history of the nodes that are not deployed, for example after Reset Environment.
+
+        Args:
+            nodes: All nodes of the environment.
+            erased_ids: Nodes that were reinstalled, although their status in Nailgun no longer shows it.
+        """
+        reinstalled_ids = {*erased_ids, *(node.uid for node in nodes if node.status in UNDEPLOYED_STATUSES)}
+        deployed_ids = {node.uid for node in nodes} - reinstalled_ids
+        if deployed_ids and not reinstalled_ids:
+            return
+        entry = self.journal.load()
+        self.journal.replace(entry, entry.select(deployed_ids))
+        self.tracker.record_unverified(dict.fromkeys(reinstalled_ids))
+        self.change_attempts(
+            AttemptRequest(lambda editor: editor.forget(reinstalled_ids, has_deployed_nodes=bool(deployed_ids)))
+        )
+
+    def confirm_deployed(self, nodes: Sequence[NailgunNode], health: HealthMonitor) -> None:
+        """Close the failures and unfinished batches of healthy nodes on which Fuel has since deployed the change.
+
+        Refresh the deployment tracker and recheck the recorded outages first.
+        """
+        ready_ids = {node.uid for node in nodes if node.status == READY and node.online}
+        healthy_ids = ready_ids - self.tracker.list_unchecked().keys() - self.journal.load().node_ids
+        has_recovered = cache(health.passes_probes)
+        self.change_attempts(AttemptRequest(lambda editor: editor.confirm(healthy_ids, has_recovered)))
