@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import signal
 import threading
@@ -46,6 +47,7 @@ from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.show.plan_text import format_batch, render_rollout_plan
 from configdb_sync.core.deploy.show.report_text import (
     format_progress,
+    render_rollout_details,
     render_rollout_report,
 )
 from configdb_sync.core.deploy.verify.health import HealthWait
@@ -55,6 +57,8 @@ from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import SettingsError
 
+_LOG = logging.getLogger(__name__)
+_MAX_AWAITED_NAMES = 3
 _MIN_WAIT_LINE_SECONDS, _MAX_WAIT_LINE_SECONDS = 4, 15
 """The interval between health check progress lines. The shorter interval applies if the status has changed."""
 
@@ -250,7 +254,7 @@ class RolloutReportOutput(Struct, frozen=True):
             not_started=report.unstarted_ids,
             failed_values=list(map(FailedValueOutput.from_failure, report.stopped_values)),
             unfinished_keys=list(map(list, report.unfinished_keys)),
-            notes=list(report.notes),
+            notes=[*report.notes, *report.details],
             problems=list(map(ProblemOutput.from_error, report.problems)),
             checked=list(report.checked),
             not_checked=list(report.not_checked),
@@ -317,7 +321,8 @@ def _describe_awaited(wait: HealthWait) -> str:
         parts.append(f"{format_names(sorted(wait.restarted))} started again")
     if missing := wait.missing - wait.restarted:
         parts.append(f"{format_names(sorted(missing))} not up")
-    return "; ".join(parts) or f"{format_names(sorted(wait.items)) or 'all'} must stay up for {SETTLE_SECONDS:.0f} s"
+    subject = format_names(sorted(wait.items)) if 0 < len(wait.items) <= _MAX_AWAITED_NAMES else "all services"
+    return "; ".join(parts) or f"{subject} must stay up for {SETTLE_SECONDS:.0f} s"
 
 
 class _SignalHandler:
@@ -489,6 +494,8 @@ def deploy(
     for problem in report.problems:
         replace_parameter_names_in_error(problem)
     if is_text:
+        for line in render_rollout_details(report):
+            _LOG.debug("%s", line)
         show_escaped_lines(render_rollout_report(report))
     else:
         show_json_with_hints(RolloutReportOutput.from_report(report), env.id)

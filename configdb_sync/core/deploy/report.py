@@ -36,7 +36,11 @@ class RolloutFailedError(ConfigDBSyncError):
 
 
 class ServiceStoppedError(RolloutFailedError):
-    """A service that was healthy before a batch is unhealthy after it."""
+    """A service is unhealthy after a batch."""
+
+
+class RollbackFailedError(ServiceStoppedError):
+    """A service is still unhealthy after a rollback."""
 
 
 class DegradedClusterError(UnsafeError):
@@ -140,8 +144,9 @@ class TransactionResult:
         next_step = FAILURE_HINT if self.find_failed_tasks(offline_ids) else RETRY_HINT
         for task, node_ids in failed_tasks.items():
             yield RolloutFailedError(
-                f"the task {task} failed on {_format_location(node_ids)} in transaction {self.id}",
-                hint=f"see {_PUPPET_LOG} there, then {next_step}",
+                f"the task {task} failed on {_format_location(node_ids)} in transaction {self.id}; see {_PUPPET_LOG}"
+                " there",
+                hint=next_step,
             )
         if failed_tasks:
             return
@@ -226,15 +231,17 @@ class RolloutReport(NoTruthValue):
         errors: The errors that stopped the rollout.
         deployed_ids: The nodes on which all changes were deployed and no service went down.
         undeployed: The keys that remain undeployed although their batch started, by node ID, with secrets masked.
-        notes: Messages about actions taken on services, and about checks that could not be performed.
-        has_unchecked: Whether any check could not be performed.
+        notes: Messages that need the operator's attention.
+        details: The actions taken on services, and the checks that were omitted on nodes that were not deployed.
+        has_unchecked: Whether a check could not be performed on a deployed node.
         is_declined: Whether the operator declined the plan.
         checked: The checks that the nodes passed.
-        not_checked: Possible problems that the checks do not cover.
+        not_checked: The checks that were omitted on the deployed nodes, and problems that no check covers.
         way_back: Instructions for reverting the change, if the rollout stopped partway.
-        rolled_back_ids: The nodes whose service options were rolled back and that are healthy again (U38).
+        rolled_back_ids: The nodes whose service options were rolled back and that are as healthy as before (U38).
         still_open: Messages about unresolved problems: an unfinished batch, or services that are still down after this
             rollout or an earlier one (U39).
+        has_open_batch: Whether a batch is unfinished, so that the next rollout must start with it.
         has_started: Whether any node was processed, even if only to finish an earlier rollout.
         failures: The values that failed in this rollout, including unsuccessful retries (U39).
         unfinished_keys: The keys that are blocked because their rollout has not finished. The next ``deploy`` includes
@@ -250,6 +257,7 @@ class RolloutReport(NoTruthValue):
     deployed_ids: tuple[str, ...] = ()
     undeployed: Mapping[str, tuple[KeyPath, ...]] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
+    details: tuple[str, ...] = ()
     has_unchecked: bool = False
     is_declined: bool = False
     checked: tuple[str, ...] = ()
@@ -257,6 +265,7 @@ class RolloutReport(NoTruthValue):
     way_back: str | None = None
     rolled_back_ids: tuple[str, ...] = ()
     has_started: bool = False
+    has_open_batch: bool = False
     still_open: tuple[str, ...] = ()
     failures: tuple[FailedValue, ...] = ()
     unfinished_keys: tuple[KeyPath, ...] = ()

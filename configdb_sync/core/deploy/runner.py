@@ -11,6 +11,7 @@ a new plan determines the remaining work.
 from __future__ import annotations
 
 import math
+import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -18,7 +19,6 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.execute.admission import (
     admit_batch,
@@ -33,13 +33,15 @@ from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.saved_changes import SavedChanges
 from configdb_sync.core.deploy.execute.shared_steps import take_baseline
 from configdb_sync.core.deploy.execute.task_batches import finish_transaction
+from configdb_sync.core.deploy.history import RolloutHistory
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.prepare.service_starts import add_health_warnings
 from configdb_sync.core.deploy.report import RETRY_HINT, DegradedClusterError, RolloutFailedError, RolloutReport
 from configdb_sync.core.deploy.show.report_text import format_still_open
 from configdb_sync.core.deploy.show.revert_instructions import format_revert_instructions
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS
-from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.deploy.verify.probe import EXAMPLE_CHECK, MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.states import OriginalLines
@@ -59,24 +61,34 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
         remove_from_files(rollout)
     except BaseException as error:
         if not (isinstance(error, ConfigDBSyncError) and rollout.has_started):
-            for line in _list_still_open(rollout):
+            for line in _list_still_open(rollout, _load_journal(rollout), f"; {RETRY_HINT} with the same options"):
                 error.add_note(format_still_open(line))
             raise
         rollout.add_errors(error.detach())
     if not rollout.report.plan.is_noop and (rollout.has_started or not rollout.report.is_declined):
         end_attempt(rollout)
+    return _complete_report(rollout)
+
+
+def _complete_report(rollout: Rollout) -> RolloutReport:
+    report, entry = rollout.report, _load_journal(rollout)
     unchecked = [*rollout.health.unchecked, *rollout.services.unchecked]
+    gaps = [pair for pair in unchecked if pair[0] in report.deployed_ids]
+    other_gaps = [
+        (node_id, f"not checked: {line}") for node_id, line in unchecked if node_id not in report.deployed_ids
+    ]
+    checked = sorted(set(rollout.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0])))
     return replace(
-        rollout.report,
-        notes=tuple(group_by_line(dict.fromkeys([*rollout.services.notes, *unchecked]))),
-        has_unchecked=bool(unchecked),
+        report,
+        notes=tuple(group_by_line(rollout.services.notes)),
+        details=tuple(group_by_line([*rollout.services.actions, *other_gaps])),
+        has_unchecked=bool(gaps),
         has_started=rollout.has_started,
-        still_open=tuple(_list_still_open(rollout)),
-        checked=tuple(
-            group_by_line(sorted(set(rollout.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0]))))
-        ),
-        not_checked=tuple(_list_blind_spots(rollout)),
-        way_back=_describe_revert(rollout) if rollout.report.problems or rollout.report.undeployed else None,
+        has_open_batch=entry is None or entry.open_batch is not None,
+        still_open=tuple(_list_still_open(rollout, entry)),
+        checked=tuple(group_by_line(checked)),
+        not_checked=(*group_by_line(gaps), *_list_blind_spots(rollout)),
+        way_back=_describe_revert(rollout, entry or JournalEntry()) if report.problems or report.undeployed else None,
     )
 
 
@@ -92,10 +104,9 @@ def _deploy(rollout: Rollout) -> None:
     rollout.transactions.check_idle()
     saved_warnings = _check_saved_changes(rollout, plan, plan.batches).list_warnings()
     check_retry(rollout)
-    if not plan.is_noop:
-        rollout.health.begin_watching([node_id for batch in plan.batches for node_id in batch.node_ids])
     _check_safe(rollout, plan, plan.batches)
     rollout.services.check_lists(plan.listed_options)
+    plan = _add_health_warnings(rollout, plan)
     if not _confirm_plan(rollout, plan, saved_warnings):
         return
     _check_no_new_unverified(rollout)
@@ -104,7 +115,7 @@ def _deploy(rollout: Rollout) -> None:
     first_ids = plan.first_ids
     unsynced_ids = rollout.sync_nodes(sorted(first_ids, key=natural_sort_key))
     # Plan again, because the sync may have uploaded new changes, such as a file that Fuel rewrote.
-    plan = rollout.target.plan()
+    plan = _add_health_warnings(rollout, rollout.target.plan())
     has_grown = plan.exceeds(rollout.report.plan)
     if has_grown and not _confirm_plan(rollout, plan, saved_warnings):
         return
@@ -115,6 +126,14 @@ def _deploy(rollout: Rollout) -> None:
     rollout.report = replace(rollout.report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
     _record_settled_keys(rollout, first_ids.difference(unsynced_ids))
     _run_batches(rollout, first_ids, unsynced_ids)
+
+
+def _add_health_warnings(rollout: Rollout, plan: RolloutPlan) -> RolloutPlan:
+    if plan.is_noop:
+        return plan
+    rollout.health.begin_watching(plan.keys)
+    samples = {node_id: rollout.health.get_sample(node_id) for node_id in plan.keys}
+    return add_health_warnings(plan, samples, rollout.health.may_stop)
 
 
 def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
@@ -130,6 +149,9 @@ def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
 
 def _finish_earlier_rollout(rollout: Rollout) -> None:
     """Finish any interrupted batch and recheck recorded outages, so that the new plan reflects the current state."""
+    history = RolloutHistory(rollout.tracker, rollout.transactions.journal, rollout.target.change_attempts)
+    nodes = rollout.transactions.list_nodes()
+    history.forget_reinstalled(nodes)
     entry = rollout.transactions.journal.load()
     if entry.open_batch is not None:
         _finish(rollout, entry.open_batch, is_resumed=True)
@@ -137,8 +159,9 @@ def _finish_earlier_rollout(rollout: Rollout) -> None:
     if entry.stopped_services:
         is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
-        rollout.target.refresh()
     _check_unverified_changes(rollout)
+    rollout.target.refresh()
+    history.confirm_deployed(nodes, rollout.health)
 
 
 def _check_unverified_changes(rollout: Rollout) -> None:
@@ -163,7 +186,6 @@ def _check_unverified_changes(rollout: Rollout) -> None:
     rollout.known_unverified = {
         node_id: change for node_id, change in unverified.items() if change == remaining.get(node_id)
     }
-    rollout.target.refresh()
 
 
 def _check_no_new_unverified(rollout: Rollout) -> None:
@@ -175,8 +197,8 @@ def _check_no_new_unverified(rollout: Rollout) -> None:
     """
     node_ids = [
         node_id
-        for node_id, change in rollout.tracker.list_unverified().items()
-        if not change.is_checked and change != rollout.known_unverified.get(node_id)
+        for node_id, change in rollout.tracker.list_unchecked().items()
+        if change != rollout.known_unverified.get(node_id)
     ]
     if node_ids:
         nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
@@ -231,8 +253,8 @@ def _is_canary(batch: Batch, later_batches: Sequence[Batch]) -> bool:
 
 def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
     """Raise ``RolloutFailedError`` if a canary could not test its options because a daemon was already crashing."""
-    ((node_id, keys),) = batch.keys.items()
-    if programs := _list_readers(keys) & rollout.health.list_unstable_programs(node_id):
+    (node_id,) = batch.keys
+    if programs := batch.list_programs(node_id) & rollout.health.list_unstable_programs(node_id):
         raise RolloutFailedError(
             f"the change could not be tested on node {node_id}, because {format_names(sorted(programs))} was"
             " already unstable there",
@@ -240,16 +262,10 @@ def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
         )
 
 
-def _list_readers(keys: Collection[ChangedKey]) -> set[str]:
-    """Return the programs that may use the service options set by the given keys."""
-    options = {option for key in keys for option in key.known_options}
-    return {program for option in options for program in list_affected_programs(*option)}
-
-
 def _explain_maintenance(rollout: Rollout, batch: Batch) -> None:
     """Add an error for each undeployed node on which Pacemaker maintenance mode prevents a required restart."""
     for node_id in batch.node_ids:
-        programs = _list_readers(batch.keys[node_id]) & rollout.health.list_unmanaged_programs(node_id)
+        programs = batch.list_programs(node_id) & rollout.health.list_unmanaged_programs(node_id)
         if programs and node_id not in rollout.report.deployed_ids:
             rollout.add_errors(
                 RolloutFailedError(
@@ -375,17 +391,24 @@ def _finish(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: bool) -> Non
         _explain_maintenance(rollout, open_batch.batch)
 
 
-def _list_still_open(rollout: Rollout) -> Iterator[str]:
-    try:
-        entry = rollout.transactions.journal.load()
-    except ConfigDBSyncError:
+def _load_journal(rollout: Rollout) -> JournalEntry | None:
+    """Return the rollout journal, or None if the state database is unavailable."""
+    with suppress(ConfigDBSyncError):
+        return rollout.transactions.journal.load()
+    return None
+
+
+def _list_still_open(rollout: Rollout, entry: JournalEntry | None, advice: str = "") -> Iterator[str]:
+    """Yield messages about the outages and any unfinished batch. ``advice`` is appended to the latter."""
+    if entry is None:
         if rollout.begun_keys:
-            yield f"a batch may be unfinished, but the rollout journal cannot be read; {RETRY_HINT}"
+            yield f"a batch may be unfinished, but the rollout journal cannot be read{advice}"
         return
     if open_batch := entry.open_batch:
-        nodes = format_node_ids(open_batch.batch.node_ids)
-        yield f"on {nodes}, {open_batch.describe()}. To finish it, {RETRY_HINT} with the same options"
-    yield from group_by_line((node_id, describe_outage(items)) for node_id, items in entry.stopped_services.items())
+        yield f"on {format_node_ids(open_batch.batch.node_ids)}, {open_batch.describe()}{advice}"
+    # The services of a lost node are recorded so that the next rollout expects them, but their state is unknown.
+    outages = (pair for pair in entry.stopped_services.items() if pair[0] not in rollout.lost_ids)
+    yield from group_by_line((node_id, describe_outage(items)) for node_id, items in outages)
 
 
 def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
@@ -394,26 +417,23 @@ def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
     roles = {role for node_id in report.deployed_ids for role in report.plan.members.get(node_id, ())}
     if storage_roles := sorted(roles.difference(CONTROL_PLANE.roles)):
         yield f"whether the replicas of {format_names(storage_roles)} have caught up"
-    if report.deployed_ids and rollout.probe is None:
-        yield "whether real requests succeed; use --check to run your own test"
+    if report.deployed_ids and rollout.probe is None and rollout.health.may_stop(PROBE_ITEM):
+        yield "your --check command, because of --allow-stop"
+    elif report.deployed_ids and rollout.probe is None:
+        command = shlex.quote(str(EXAMPLE_CHECK)) if EXAMPLE_CHECK.exists() else "COMMAND"
+        yield f"whether real requests succeed; to test them, use --check {command}"
 
 
-def _describe_revert(rollout: Rollout) -> str:
+def _describe_revert(rollout: Rollout, entry: JournalEntry) -> str:
     """Return instructions for reverting the values that the rollout started to deploy, on all planned nodes."""
-    causes: list[Change] = []
-    entry = JournalEntry()
-    # The state database or ConfigDB may be unavailable. In that case, give less specific instructions.
-    with suppress(ConfigDBSyncError):
-        entry = rollout.transactions.journal.load()
-        causes = rollout.target.find_causes(_list_suspect_keys(rollout))
     report = rollout.report
-    is_rolled_back = bool(report.rolled_back_ids) and not (
-        entry.stopped_services or report.undeployed or report.deployed_ids
-    )
-    arguments = list(_iter_revert_arguments(rollout, entry))
-    return format_revert_instructions(
-        causes, arguments, is_rolled_back=is_rolled_back, has_failed=bool(report.failures)
-    )
+    causes: list[Change] = []
+    with suppress(ConfigDBSyncError):  # If ConfigDB is unavailable, give less specific instructions.
+        causes = rollout.target.find_causes(_list_suspect_keys(rollout))
+    unstoppable = [failure.unstoppable for failure in report.failures if failure.unstoppable]
+    is_rolled_back = bool(report.rolled_back_ids) and not (entry.node_ids or report.undeployed or report.deployed_ids)
+    arguments = list(_iter_revert_arguments(rollout, entry, is_rolled_back=is_rolled_back))
+    return format_revert_instructions(causes, arguments, unstoppable, is_rolled_back=is_rolled_back)
 
 
 def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
@@ -445,10 +465,12 @@ def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
     ]
 
 
-def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[str]:
+def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry, *, is_rolled_back: bool) -> Iterator[str]:
     """Yield the ``deploy`` arguments for a revert, which pass the safety checks and select only affected nodes."""
     plan, down = rollout.report.plan, entry.stopped_services
-    if node_ids := sorted({*rollout.begun_keys, *down}, key=natural_sort_key):
+    node_ids = sorted({*rollout.begun_keys, *down}, key=natural_sort_key)
+    # If all nodes were rolled back, there is nothing to revert, and a correction should reach all nodes.
+    if node_ids and not is_rolled_back:
         yield from ("--node", ",".join(node_ids))
     joint_clusters = {
         next(cluster.name for cluster in CLUSTERS if plan.members[node_id].intersection(cluster.roles))
@@ -457,7 +479,7 @@ def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[st
     if joint_clusters:
         yield from ("--together", ",".join(sorted(joint_clusters)))
     # The --check command may keep failing until the last node has been reverted.
-    allowed_stops = set(rollout.health.allowed_stops)
+    allowed_stops = {*rollout.health.allowed_stops, *(() if is_rolled_back else rollout.unrepaired_probes)}
     if any(
         PROBE_ITEM in items
         for items in (*down.values(), *(entry.open_batch.services.values() if entry.open_batch else ()))

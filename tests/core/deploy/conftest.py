@@ -112,7 +112,7 @@ class FuelCloud:
 
     def add_node(self, node_id: int, role: str = "compute") -> None:
         """Create the files and services of a deployed node."""
-        self._provision(node_id, role)
+        self.provision(node_id, role)
         self.run_task("globals", str(node_id))
         self.install(node_id, TYPES_BY_ROLE[role.removeprefix("primary-")])
         for task in ("top-role-compute", "enable_nova_compute_service") if role == "compute" else ():
@@ -123,10 +123,11 @@ class FuelCloud:
         node_id = max(node["id"] for node in self.nailgun.nodes) + 1
         (node,) = create_nailgun("9.2", self.cloud.environment_id, {node_id: [role]}).nodes
         self.nailgun.nodes.append(node | {"status": "provisioned"})
-        self._provision(node_id, role)
+        self.provision(node_id, role)
         return int(node_id)
 
-    def _provision(self, node_id: int, role: str) -> None:
+    def provision(self, node_id: int, role: str) -> None:
+        """Create the files and services of a node on which no task has run."""
         neutron = {"database": {"passwd": OLD_PASSWORD}}
         self.cloud.add_node(node_id, role, debug=False, external_ntp="a", use_cow_images=True, quantum_settings=neutron)
         node = self.get_node(node_id)

@@ -111,7 +111,7 @@ def test_slow_daemon_is_named_while_it_is_awaited_and_needs_a_higher_limit(
     fuel.bus.on_call = lambda: node.items.update([item] if fuel.cloud.clock.elapsed > ready_at else [])
     fuel.env.overrides.set("workers", 9, node=2)
     result = fuel.cloud.cli("deploy", "--yes", *arguments)
-    assert (result.code, "increase --health-timeout" in result.out + result.err) == (code, not arguments)
+    assert (result.code, "the --health-timeout of 150 s" in result.out) == (code, not arguments)
     assert 8 <= result.err.count(f"{item} not up") <= 13
 
 

@@ -40,7 +40,7 @@ def _run_controllers(fuel: FuelCloud) -> None:
 
 
 def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> None:
-    (line,) = re.findall(r"^To revert[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE)
+    (line,) = re.findall(r"^Next: [^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE)
     *reverts, deploy = (shlex.split(command) for command in re.findall(r"`configdb-sync ([^`]+)`", line))
     for command in reverts:
         assert fuel.cloud.cli(*command).code == ExitCode.OK
@@ -54,7 +54,7 @@ def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, valu
     for flags in ([], ["--retry"]):
         result = fuel.cloud.cli("deploy", "--yes", *flags)
         assert (result.code, list_serving(fuel)) == (ExitCode.PARTIAL, [2, 3])
-        assert re.search(rf"^Problem: down on node 1.*{item}", result.out, re.MULTILINE)
+        assert re.search(rf"^Problem: unhealthy on node 1.*{item}", result.out, re.MULTILINE)
     assert fuel.cloud.cli("deploy", "--yes", "--retry", "--node", "2").code == ExitCode.UNSAFE
     assert item in list_outages(fuel, "--last")[0]
     go_back(fuel, result.out)
@@ -186,15 +186,15 @@ class TestWeakCluster:
     def test_member_that_goes_offline_meanwhile_stops_the_rollout(self, fuel: FuelCloud) -> None:
         fuel.engine.actions["logging"] = lambda _: fuel.nailgun.get_node("3").update(online=False)
         fuel.env.overrides.set("workers", 5, role="controller")
-        result = fuel.cloud.cli("deploy", "--yes")
-        assert (result.code, fuel.list_batches(), fuel.cloud.read(2)["workers"]) == (ExitCode.UNSAFE, ["1"], 2)
-        go_back(fuel, result.out)
+        report = fuel.env.deploy()
+        assert (report.exit_code, fuel.list_batches(), fuel.cloud.read(2)["workers"]) == (ExitCode.UNSAFE, ["1"], 2)
+        go_back(fuel, f"Next: {report.way_back}")
 
     def test_harm_to_a_peer_fails_even_the_last_batch(self, fuel: FuelCloud) -> None:
         fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("nova-scheduler")
         fuel.env.overrides.set("workers", 5, node=1)
         result = fuel.cloud.cli("deploy", "--yes")
-        assert (result.code, "down on node 3" in result.out) == (ExitCode.PARTIAL, True)
+        assert (result.code, "unhealthy on node 3" in result.out) == (ExitCode.PARTIAL, True)
         del fuel.engine.actions["logging"]
         go_back(fuel, result.out)
         assert list_serving(fuel) == [1, 2, 3]

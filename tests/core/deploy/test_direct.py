@@ -68,7 +68,7 @@ def test_bad_value_is_rolled_back_without_help(fuel: FuelCloud, key: str, value:
     fuel.env.overrides.set(key, value, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, list_serving(fuel), list_writes(fuel)) == (ExitCode.PARTIAL, [1, 2, 3], ["1"])
-    for text in (item, "healthy again: node 1", "The override is still set", "history undo", "Not started: nodes 2, 3"):
+    for text in (item, "as before: node 1", "correct the override", "history undo", "Not started: nodes 2, 3"):
         assert text in result.out
     assert (fuel.get_node(1).options, list_outages(fuel, "--last"), fuel.list_remaining()) == ({}, [], [])
 

@@ -141,7 +141,8 @@ def test_secret_is_masked_wherever_its_failure_is_shown(fuel: FuelCloud) -> None
     fuel.env.overrides.set(KEY, Secret(secret), role="compute")
     commands = [("deploy", "--yes"), ("deploy", "--dry-run", "--retry"), ("status",), ("watch",), ("history", "list")]
     texts = [result.out + result.err for result in (fuel.cloud.cli(*command) for command in commands)]
-    assert "failed on node 2" in texts[0]
+    assert "will not be applied to more nodes" in texts[0]
+    assert "failed on node 2" in texts[2]
     assert secret not in str([texts, fuel.nailgun.notifications])
 
 
@@ -268,5 +269,5 @@ class TestRawOverride:
     def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
         fail_value(fuel)
         result = self.set_raw(fuel, BAD, "--node", "3")
-        assert "would use that value again" in result.out + result.err
+        assert "Fuel can still apply it" in result.out + result.err
         assert list(fuel.env.plan_rollout().left_out) == ["3"]

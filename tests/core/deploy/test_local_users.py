@@ -88,7 +88,7 @@ def test_processes_without_a_supervisor_are_ignored(fuel: FuelCloud, node: Conta
     assert read_running_options(node, NOVA)["cpu_allocation_ratio"] == 4
 
     result = deploy(fuel, DRIVER, "fake.Typo")
-    assert (result.code, "healthy again: node 1" in result.out + result.err) == (ExitCode.PARTIAL, True), result
+    assert (result.code, "as healthy as before: node 1" in result.out + result.err) == (ExitCode.PARTIAL, True), result
     assert read_running_options(node, NOVA)["compute_driver"] == "fake.FakeDriver"
 
 

@@ -41,7 +41,7 @@ def test_option_gets_advice_and_its_line_is_removed(
         cloud.override(key, 1, "1")
         report = cloud.deploy()
         assert "restart the service" in str(report.plan.warnings)
-        assert f"{resource_type}; restart that service" in str(report.notes)
+        assert f"{resource_type}; restart that service" in str(report.not_checked)
         assert cloud.nodes["1"].options["osd/size"] == 1
         cloud.override(key, None, "1")
         assert cloud.deploy().exit_code == 0

@@ -100,7 +100,7 @@ def test_outage_after_an_abandoned_batch_is_reported_and_recorded(fuel: FuelClou
         "configdb_sync.core.deploy.target.RolloutSelection.plan", side_effect=NailgunError("Nailgun is unavailable")
     ):
         report = fuel.env.deploy()
-    assert "down on node 1" in report.errors[0].message
+    assert "unhealthy on node 1" in report.errors[0].message
     assert list_outages(fuel, "--last")
 
 
@@ -133,5 +133,5 @@ def test_late_rollback_is_reported(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(NEW_KEY, 600, node=4)
     fuel.env.deploy(check="false")
     broken_nodes.clear()
-    notes = fuel.env.deploy(redeploy=True, check="true").notes
+    notes = fuel.env.deploy(redeploy=True, check="true").details
     assert any("an earlier rollback failed to restore" in note for note in notes)

@@ -191,7 +191,7 @@ class TestAfterBatch:
         assert (list(map(type, report.errors)), report.exit_code) == ([ServiceStoppedError], ExitCode.PARTIAL)
         assert (computes.list_values("workers"), computes.read_hiera("2")) == (["down", 2, 2], 2)
         assert (list(report.undeployed), computes.list_undeployed()) == (["1"], "1")
-        assert "history undo 1`, and then `configdb-sync deploy --node 1`" in str(report.way_back)
+        assert "history undo 1`. Then run `configdb-sync deploy --node 1`" in str(report.way_back)
 
     @pytest.mark.parametrize(("fixture", "node_ids"), [("computes", "123"), ("controllers", "12")])
     def test_value_that_the_first_node_has_not_read_goes_no_further(

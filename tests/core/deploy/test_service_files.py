@@ -115,7 +115,7 @@ class TestOtherLines:
         computes.nodes["1"].write_options({"a/b": BAD})
         computes.override(OPTION, 9, "1")
         assert "nova.conf has changed since its service started" in read_plan(computes)
-        assert "an unrelated edit to the service's files" in str(computes.deploy().errors[0])
+        assert "an unrelated edit to the service's files" in str(computes.deploy().errors[-1])
         assert "its override is blocked" in read_plan(computes)
 
     def test_repeated_section_is_a_warning_unless_fuels_tasks_would_write_the_file(self, computes: MemoryCloud) -> None:
@@ -156,7 +156,7 @@ class TestDaemons:
         report = computes.deploy()
         assert (computes.list_values()[0], computes.engine.starts) == ("down", [])
         assert computes.nodes["1"].options.get(TITLE) == (None if value == BAD else 9)
-        assert ("none was started (node 1)" in str(report.notes)) is (value != BAD)
+        assert ("none was started (node 1)" in str(report.not_checked)) is (value != BAD)
 
 
 class TestWayBack:

@@ -23,16 +23,9 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
     fuel.env.overrides.set("debug", True, all_nodes=True)
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1", "2"])
-    for text in (
-        "before the deployment: nova-compute",
-        "on node 2",
-        "history undo",
-        "--retry, and list the service in --allow-stop",
-    ):
-        assert text in result.out
-    assert result.out.endswith(
-        "Completed: node 1\nMay be partially deployed: debug (node 2)\nNot started: node 3\nStopped.\n"
-    )
+    assert "Problem: unhealthy on node 2 after the change: nova-compute" in result.out
+    assert "Completed: node 1\nMay be partially deployed: debug (node 2)\nNot started: node 3\n" in result.out
+    assert "Next: revert the change with `configdb-sync history undo" in result.out
     # Nailgun's history shows a complete deployment, which must not count.
     assert [status.progress for status in fuel.env.overrides.list()] == ["deployed on 1 of 3, blocked on 2"]
     assert fuel.cloud.cli("history", "undo", "last").code == ExitCode.OK
@@ -69,7 +62,7 @@ def test_service_that_keeps_crashing_fails_only_its_node(fuel: FuelCloud) -> Non
 def test_service_that_comes_back_within_the_wait_passes(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     def sleep(seconds: float) -> None:
         fuel.cloud.clock.advance(seconds)
-        if fuel.cloud.clock.elapsed > 30:
+        if fuel.cloud.clock.elapsed > 10:
             fuel.get_node(2).start(NOVA)
 
     plant_task_that_stops_nova(fuel)
@@ -91,35 +84,35 @@ def test_node_that_does_not_respond_to_the_check_fails(fuel: FuelCloud) -> None:
     node.is_reachable = True
     fuel.engine.actions["update_hosts"] = lambda _: setattr(node, "is_reachable", False)
     (error,) = fuel.env.deploy().errors
-    assert ("cannot check the services on node 2" in error.message, fuel.list_remaining()) == (True, ["2"])
+    assert ("cannot finish the health check on node 2" in error.message, fuel.list_remaining()) == (True, ["2"])
 
 
 def test_check_that_cannot_run_is_reported(fuel: FuelCloud) -> None:
     fuel.get_node(2).init_system = "none"
     fuel.env.overrides.set("debug", True, node=2)
     text = fuel.cloud.cli("deploy", "--yes").out
-    assert "Note: services were not checked: neither Upstart" in text
+    assert "Not checked: services (neither Upstart" in text
     assert text.endswith("Deployed node 2, but not everything could be checked.\n")
     # The fixture ``monkeypatch`` outlives ``fuel``, so it would put that one's patch back for all later tests.
     with mock.patch.object(type(sources.get_provider(fuel.cloud.root)), "get_services", return_value=None):
         fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=3)
         report = fuel.env.deploy()
-        assert report.notes == ("services were not checked: MCollective is required (node 3)",)
+        assert report.details == ("not checked: services (MCollective is required) (node 3)",)
         assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
 
 
 def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2, duration="1h")
-    assert fuel.deploy(redeploy=True).notes == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
+    assert fuel.deploy(redeploy=True).details == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
     assert fuel.read_nova(2)[NEW_OPTION] == 600
     fuel.cloud.clock.advance(7200)
-    assert fuel.deploy().notes == ()
+    assert fuel.deploy().details == ()
     assert NEW_OPTION not in {*fuel.read_nova(2), *fuel.get_node(2).options}
 
 
 def test_option_that_fuel_manages_returns_to_fuels_value(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
-    assert (fuel.deploy(redeploy=True).notes, fuel.read_nova(2)[MANAGED_OPTION]) == ((), 9)
+    assert (fuel.deploy(redeploy=True).details, fuel.read_nova(2)[MANAGED_OPTION]) == ((), 9)
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.deploy()
     assert fuel.read_nova(2)[MANAGED_OPTION] == 2

@@ -73,7 +73,7 @@ def read_doctor(fuel: FuelCloud) -> str:
     [
         ([signal.SIGINT], "interrupted by Ctrl-C"),
         ([signal.SIGTERM] * 2, "interrupted by SIGTERM"),
-        ([signal.SIGHUP] * 2, "down on node 2"),
+        ([signal.SIGHUP] * 2, "unhealthy on node 2"),
     ],
     ids=["Ctrl-C", "SIGTERM", "SIGHUP"],
 )

@@ -101,6 +101,7 @@ def test_request_before_the_question_changes_nothing(computes: MemoryCloud) -> N
 
 
 def test_request_while_the_baseline_is_taken_starts_no_task(computes: MemoryCloud) -> None:
+    computes.nodes["1"].age = 0
     computes.override("workers", 9, "1")
     deploy_and_interrupt(computes, lambda: True)
     assert (computes.engine.starts, computes.journal.open_batch) == ([], None)

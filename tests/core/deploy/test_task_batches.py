@@ -30,7 +30,7 @@ def cloud(computes: MemoryCloud) -> MemoryCloud:
 LAST_TASK_EVENTS: dict[str, Callable[[MemoryCloud], object]] = {
     "stopped in Fuel": lambda cloud: cloud.engine.stop(),
     "could not be synced": lambda cloud: cloud.unsyncable_ids.add("1"),
-    "cannot check the services": lambda cloud: setattr(cloud.nodes["1"], "is_reachable", False),
+    "cannot finish the health check": lambda cloud: setattr(cloud.nodes["1"], "is_reachable", False),
     "override may have been missing": lambda cloud: cloud.override("workers", 7, "1"),
 }
 """What happens during the last task, by a part of the error that it causes."""

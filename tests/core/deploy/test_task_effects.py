@@ -9,10 +9,10 @@ from unittest import mock
 import pytest
 
 from configdb_sync.core.deploy.plan import RolloutPlan
-from configdb_sync.core.deploy.prepare.service_starts import STARTED_DAEMONS, announce_starts
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.service_starts import STARTED_DAEMONS, add_health_warnings
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions
 from configdb_sync.core.overrides.tracking.task_effects import AGENT_TASKS
-from configdb_sync.errors import BusError
 from tests.core.deploy.conftest import NOVA, FuelCloud
 from tests.core.deploy.memory_cloud import OPTION, MemoryCloud
 
@@ -90,12 +90,12 @@ class TestStoppedServices:
         return computes
 
     def list_starts(self, cloud: MemoryCloud, **node_fields: Any) -> list[str]:
-        nodes = {node_id: replace(node, **node_fields) for node_id, node in cloud.find_changes("123").items()}
-        return select(announce_starts(cloud.plan(), nodes, cloud.bus.services), "will start")
+        nodes = [replace(node, **node_fields) for node in cloud.find_changes("123").values()]
+        plan = build_plan(1, nodes, None, cloud.options)
+        return select(add_health_warnings(plan, cloud.bus.services.check_health("123")), "will start")
 
-    def test_stopped_daemon_is_announced_after_one_request(self, cloud: MemoryCloud) -> None:
+    def test_stopped_daemon_is_announced(self, cloud: MemoryCloud) -> None:
         assert self.list_starts(cloud) == [f"Fuel's tasks will start these stopped services: {NOVA} (node 2)"]
-        assert [script for script, _ in cloud.bus.calls].count("health") == 1
 
     def test_daemon_without_its_file_is_not_expected(self, cloud: MemoryCloud) -> None:
         assert not self.list_starts(cloud, missing_types=frozenset({"nova_config"}))
@@ -108,13 +108,8 @@ class TestStoppedServices:
         cloud.nodes["2"].is_reachable = False
         cloud.nodes["3"].init_system = "none"
         assert not self.list_starts(cloud)
-        cloud.bus.on_call = mock.Mock(side_effect=BusError("the broker is down"))
-        assert not self.list_starts(cloud)
 
-    def test_direct_batch_and_noop_run_start_nothing(self, cloud: MemoryCloud) -> None:
-        cloud.options = replace(cloud.options, is_noop=True)
-        assert not self.list_starts(cloud)
-        cloud.options = replace(cloud.options, is_noop=False)
+    def test_direct_batch_starts_nothing(self, cloud: MemoryCloud) -> None:
         cloud.override("workers", None, "2")
         cloud.override(OPTION, 1, "2")
         assert not self.list_starts(cloud)
@@ -133,3 +128,4 @@ class TestStoppedServices:
         fuel.env.deploy(allow_stop=[NOVA], confirm=confirm)
         for plan in (fuel.env.plan_rollout(), confirm.call_args.args[0]):
             assert NOVA in select(plan, "will start")[0]
+        assert not select(fuel.env.plan_rollout(noop=True), "will start")

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
+from configdb_sync.basics.common.hints import SUGGESTED_COMMAND
 from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values
 from configdb_sync.basics.common.wording import format_count, format_node_ids, group_by_line
@@ -42,7 +43,12 @@ def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
             yield line  # A command that is wrapped cannot be copied.
             continue
         indent = " " * (len(line) - len(line.lstrip()) + 4)
-        parts = textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False) or [""]
+        # A sanitized line has no control characters, so one can stand in for the spaces inside a command.
+        text = SUGGESTED_COMMAND.sub(lambda match: match[0].replace(" ", "\0"), sanitize_line(line))
+        wrapped = textwrap.wrap(
+            text, _WIDTH, subsequent_indent=indent, break_on_hyphens=False, break_long_words="\0" not in text
+        )
+        parts = [part.replace("\0", " ") for part in wrapped] or [""]
         yield from map(Note, parts) if isinstance(line, Note) else parts
 
 
@@ -268,5 +274,6 @@ def render_omissions(plan: RolloutPlan) -> Iterator[str]:
 
 
 def render_blocked_values(failures: Iterable[FailedValue]) -> Iterator[str]:
-    """Yield a line for each value that is blocked because it failed (U39)."""
-    return (f"Blocked: {describe_failure(failure, failure.label)}" for failure in failures)
+    """Yield a line for each value that has failed, which states whether the value is blocked (U39)."""
+    for failure in failures:
+        yield f"{'Not blocked' if failure.unstoppable else 'Blocked'}: {describe_failure(failure, failure.label)}"

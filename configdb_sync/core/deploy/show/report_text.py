@@ -2,16 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import Note, format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems, group_by_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import ChangedKey, RolloutPlan
-from configdb_sync.core.deploy.report import RolloutReport, TaskResult, TransactionResult
+from configdb_sync.core.deploy.report import (
+    RETRY_HINT,
+    RollbackFailedError,
+    RolloutReport,
+    ServiceStoppedError,
+    TaskResult,
+    TransactionResult,
+)
 from configdb_sync.core.deploy.show.plan_text import render_blocked_values, render_omissions, render_rollout_plan
+from configdb_sync.core.overrides.blocking import NOT_BLOCKED
+from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.service_options import is_file_option
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus
 
@@ -27,7 +38,10 @@ def format_still_open(line: str) -> str:
 
 
 def render_rollout_report(report: RolloutReport) -> Iterator[str]:
-    """Yield the lines of a report, ending with the outcome."""
+    """Yield the lines of a report: what failed, the current state, one next step and the outcome.
+
+    ``render_rollout_details`` yields the rest.
+    """
     has_begun = (
         report.syncs or report.transactions or report.deployed_ids or report.undeployed or report.rolled_back_ids
     )
@@ -35,30 +49,78 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
         yield from render_rollout_plan(report.plan)
         return
     for transaction in report.transactions:
-        yield from _render_transaction(transaction, report.plan)
-    yield from (f"Checked: {line}" for line in report.checked)
+        if transaction.is_noop or transaction.is_resumed:
+            yield from _render_transaction(transaction, report.plan)
+    if not report.errors:
+        yield from (f"Checked: {line}" for line in report.checked)
     yield from (f"Not checked: {line}" for line in report.not_checked)
-    yield from (Note(f"Note: {note}") for note in dict.fromkeys(report.notes))
-    yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
-    if report.rolled_back_ids:
-        yield f"Rolled back and healthy again: {format_node_ids(report.rolled_back_ids)}"
-    yield from map(format_still_open, report.still_open)
-    yield from render_blocked_values(report.stopped_values)
-    if report.unfinished_keys:
-        yield f"Blocked until a rollout succeeds: {format_names(map(format_key, report.unfinished_keys))}"
-    if report.way_back:
-        yield report.way_back
+    yield from (Note(f"Note: {note}") for note in report.notes)
+    next_step = _choose_next_step(report)
+    problems = (
+        _drop_advice(problem, next_step) if problem in report.errors else problem for problem in report.problems
+    )
+    yield from (f"Problem: {problem}" for problem in format_problems(problems))
+    if report.problems or report.undeployed or report.plan.left_out or report.is_declined:
+        yield from _render_node_outcomes(report)
     if not report.is_declined:
         yield from render_omissions(report.plan)
-    is_unfinished = report.problems or report.undeployed or report.plan.left_out or report.is_declined
-    if is_unfinished and (report.deployed_ids or report.undeployed or report.errors):
-        yield from _render_node_outcomes(report)
+    yield from map(format_still_open, report.still_open)
+    yield from (_summarize_failed_values if next_step else render_blocked_values)(report.stopped_values)
+    if report.unfinished_keys:
+        yield f"Blocked until a rollout succeeds: {format_names(map(format_key, report.unfinished_keys))}"
+    if next_step:
+        yield f"Next: {next_step[0].lower()}{next_step[1:].rstrip('.')}."
     yield _summarize(report)
+
+
+def render_rollout_details(report: RolloutReport) -> Iterator[str]:
+    """Yield the lines that ``--debug`` adds to a report, such as the restarts and the alternative next steps."""
+    yield from report.details
+    yield from (f"checked: {line}" for line in report.checked)
+    yield from map(str, report.errors)
+    yield from render_blocked_values(report.stopped_values)
+    yield from [report.way_back] if report.way_back else []
+
+
+def _choose_next_step(report: RolloutReport) -> str | None:
+    """Return the single most useful advice for a rollout that has stopped, or None if it has not."""
+    if not report.errors:
+        return None
+    error = report.errors[0]
+    if report.has_open_batch:
+        resume = f"{RETRY_HINT} with the same options"
+        return resume if not error.hint else error.hint if _suggests_deploy(error) else f"{error.hint}; then {resume}"
+    # If the previous options were restored without an error and still do not work, reverting the override cannot help.
+    if isinstance(report.errors[-1], RollbackFailedError) and all(
+        isinstance(other, ServiceStoppedError) for other in report.errors
+    ):
+        return report.errors[-1].hint
+    if report.failures or isinstance(error, ServiceStoppedError):
+        return report.way_back
+    return error.hint or report.way_back
+
+
+def _suggests_deploy(error: ConfigDBSyncError) -> bool:
+    return isinstance(error, ServiceStoppedError) or "`configdb-sync deploy" in (error.hint or "")
+
+
+def _drop_advice(error: ConfigDBSyncError, next_step: str | None) -> ConfigDBSyncError:
+    """Return an error without its hint, if the hint repeats the next step or competes with it."""
+    return replace(error, hint=None) if _suggests_deploy(error) or (error.hint or "") in (next_step or "") else error
+
+
+def _summarize_failed_values(failures: Sequence[FailedValue]) -> Iterator[str]:
+    if labels := [failure.label for failure in failures if not failure.unstoppable]:
+        yield f"Blocked: {format_names(labels)} will not be applied to more nodes"
+    for label in dict.fromkeys(failure.label for failure in failures if failure.unstoppable):
+        yield f"Not blocked: {label} is in a raw override that cannot be blocked, so {NOT_BLOCKED}"
 
 
 def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
     if report.deployed_ids:
         yield f"Completed: {format_node_ids(report.deployed_ids)}"
+    if report.rolled_back_ids:
+        yield f"Rolled back, and as healthy as before: {format_node_ids(report.rolled_back_ids)}"
     names = ((node_id, format_names(map(format_key, keys))) for node_id, keys in report.undeployed.items() if keys)
     yield from (f"May be partially deployed: {line}" for line in group_by_line(names))
     removals = (
@@ -73,7 +135,7 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
         f"These options may be missing from their files until the node is deployed: {line}"
         for line in group_by_line(removals)
     )
-    if report.unstarted_ids:
+    if report.unstarted_ids and (report.deployed_ids or report.undeployed or report.errors):
         yield f"Not started: {format_node_ids(report.unstarted_ids)}"
 
 

@@ -21,6 +21,8 @@ from datetime import datetime
 
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.blocking import format_removal_command
+from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Change
 
 
@@ -50,32 +52,29 @@ def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
 
 
 def format_revert_instructions(
-    causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool, has_failed: bool = False
+    causes: Sequence[Change],
+    deploy_arguments: Sequence[str],
+    unstoppable: Sequence[RawAddress],
+    *,
+    is_rolled_back: bool,
 ) -> str:
     """Return instructions for reverting a rollout.
 
     Args:
         causes: The result of ``find_causes``.
         deploy_arguments: The arguments that ``deploy`` needs for the revert.
-        is_rolled_back: Whether the failed nodes were rolled back and are healthy. The override is still set in
-            ConfigDB, so the operator is advised to correct or remove it.
-        has_failed: Whether the rollout recorded a value as failed.
+        unstoppable: The failed raw overrides that cannot be blocked, and therefore must be removed.
+        is_rolled_back: Whether no node has the change anymore. Only then do the arguments also suit a correction.
     """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
+    if unstoppable:
+        commands = ", ".join(map(format_removal_command, dict.fromkeys(unstoppable)))
+        return f"Remove the raw override with {commands}. Then run {deploy}."
     settings = [change for change in causes if change.added or change.blocks]
     removals = [change for change in causes if change not in settings]
-    if settings and is_rolled_back:
-        advice = (
-            "Correct it"
-            if has_failed
-            else ("It is not marked as failed, but it may be untested. If the value is wrong, correct it")
-        )
-        sentences = [
-            f"The override is still set. {advice}, or remove it now with {_format_undos(settings)}.",
-            f"Then run {deploy}.",
-        ]
-    elif settings:
-        sentences = [f"To revert, run {_format_undos(settings)}, and then {deploy}."]
+    if settings:
+        action = "Correct the override, or revert it" if is_rolled_back else "Revert the change"
+        sentences = [f"{action} with {_format_undos(settings)}. Then run {deploy}."]
     else:
         sentences = [f"To revert, restore the last working overrides, and run {deploy}."]
     if removals:
