@@ -134,8 +134,9 @@ def test_an_option_in_the_wrong_section_of_cinder_gets_the_right_key(cloud: Clou
         "DEFAULT/volume_clear": "also set cinder.conf:LVM-backend/volume_clear",
         "LVM_backend/reserved_percentage": "is not listed in enabled_backends",
         "LVM-backend/quota_volumes": "set cinder.conf:DEFAULT/quota_volumes",
+        "DEFAULT/quota_volumes": "the default quota class",
     }
-    correct = ["DEFAULT/zoning_mode", "DEFAULT/offload", "DEFAULT/quota_volumes", "database/reserved_percentage"]
+    correct = ["DEFAULT/zoning_mode", "DEFAULT/offload", "database/reserved_percentage"]
     warnings = set_options(cloud, {f"cinder.conf:{title}": 1 for title in (*advice, *correct)}, "controller")
     assert len(warnings) == len(advice)
     for title, text in advice.items():
