@@ -12,8 +12,9 @@ from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.core.deploy.report import RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.errors import UnsafeError
-from tests.core.deploy.memory_cloud import OPTION, SERVICE, TITLE, FaultyNode, MemoryCloud
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, FaultyNode, MemoryCloud
 
+CONNECTION = f"rabbitmq:{SERVICE}"
 EVENTS: dict[str, Callable[[FaultyNode], object]] = {
     "silent": lambda node: setattr(node, "is_reachable", False),
     "booting": FaultyNode.reboot,
@@ -37,6 +38,22 @@ def deploy_with_event(cloud: MemoryCloud, changed_id: str, event: Callable[[], o
 def recover(node: FaultyNode) -> None:
     node.is_reachable = True
     node.start(SERVICE)
+
+
+def start_slowly(cloud: MemoryCloud, node_id: str, start_seconds: float, connect_seconds: float) -> None:
+    """Have a booting node start its daemon and connect to RabbitMQ, the given numbers of seconds from now."""
+    node, began = cloud.nodes[node_id], cloud.clock.elapsed
+    node.broken_items.add(CONNECTION)
+    steps: list[tuple[float, Callable[[], None]]] = [
+        (start_seconds, lambda: recover(node)),
+        (connect_seconds, node.broken_items.clear),
+    ]
+
+    def run_due_steps() -> None:
+        while steps and cloud.clock.elapsed >= began + steps[0][0]:
+            steps.pop(0)[1]()
+
+    cloud.bus.on_call = run_due_steps
 
 
 @pytest.mark.parametrize("event", EVENTS)
@@ -107,3 +124,45 @@ def test_removed_override_is_reverted_on_the_lost_node(computes: MemoryCloud) ->
     recover(computes.nodes["1"])
     computes.override(OPTION, None, "123")
     assert (computes.deploy().exit_code, computes.list_values()) == (ExitCode.OK, [None] * 3)
+
+
+@pytest.mark.parametrize("connect_seconds", [0, 10, 50])
+def test_recovered_node_gets_the_restart_that_the_plan_shows(computes: MemoryCloud, connect_seconds: int) -> None:
+    computes.nodes["1"].items.add(CONNECTION)
+    computes.override(OPTION, 5, "123")
+    deploy_with_event(computes, "1", computes.nodes["1"].reboot)
+    start_slowly(computes, "1", 0, connect_seconds)
+    report = computes.deploy()
+    assert (report.exit_code, report.plan.restarts["1"], computes.engine.starts) == (ExitCode.OK, (SERVICE,), [])
+
+
+@pytest.mark.parametrize("broken_item", [SERVICE, CONNECTION])
+@pytest.mark.parametrize("delays", [(0, 10), (15, 30), (20, 40)])
+def test_node_that_is_still_starting_is_checked_like_any_other(
+    computes: MemoryCloud, delays: tuple[int, int], broken_item: str
+) -> None:
+    node = computes.nodes["1"]
+    node.items.add(CONNECTION)
+    node.bad_values[BAD] = broken_item
+    node.reboot()
+    node.start("ssh")
+    start_slowly(computes, "1", *delays)
+    computes.override(OPTION, BAD, "1")
+    assert computes.deploy().rolled_back_ids == ("1",)
+
+
+@pytest.mark.parametrize("key", [OPTION, "workers"], ids=["direct", "tasks"])
+@pytest.mark.parametrize(("delays", "expected_ids"), [((0, 10), "123"), ((0, 90), "1"), ((90, 90), "1")])
+def test_batch_starts_only_if_a_rebooted_node_has_recovered(
+    computes: MemoryCloud, key: str, delays: tuple[int, int], expected_ids: str
+) -> None:
+    def reboot() -> None:
+        computes.nodes["2"].reboot()
+        start_slowly(computes, "2", *delays)
+
+    computes.nodes["2"].items.add(CONNECTION)
+    computes.override(key, 5, "123")
+    report = computes.deploy(listener=BeforeBatch(2, reboot))
+    assert (report.deployed_ids, report.failures, report.has_unchecked) == (tuple(expected_ids), (), False)
+    computes.clock.sleep(90)
+    assert (computes.deploy().exit_code, computes.list_undeployed()) == (ExitCode.OK, "")

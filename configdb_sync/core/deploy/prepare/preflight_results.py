@@ -282,7 +282,8 @@ def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
     }
     readers = []
     for option, entry in facts.items():
-        is_written = option.resource_type in written_types
+        # Lines that an earlier batch left unchecked are restored and written again, even if they have the new value.
+        is_written = option.resource_type in written_types or changes.condition.has_unchecked_lines
         readers += list_deciding_readers(entry) if is_written else list_outdated_readers(entry)
     changes = replace(
         changes,

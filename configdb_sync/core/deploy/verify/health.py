@@ -53,6 +53,7 @@ PAUSE_SECONDS = 2.0
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
 """System services that start and stop on demand, for example when a user logs in. Health checks ignore them."""
 
+_LOST_NODE_HINT = f"when the node is up, {RETRY_HINT} with the same options"
 _REBOOTED = NodeError("the node rebooted")
 _WITHOUT_BUS = HealthSample(unchecked={"services": "MCollective is required"})
 
@@ -118,7 +119,8 @@ class HealthMonitor:
     ) -> dict[str, frozenset[str]]:
         """Return the health items (such as ``nova-api``) that must be healthy after a batch, by node ID.
 
-        Raises ``RolloutFailedError``.
+        Raises ``RolloutFailedError`` if a node does not respond, or has rebooted and not recovered. Its missing
+        services would otherwise go unchecked.
 
         Args:
             down: The items that an earlier rollout left down. They are required in addition to the currently healthy
@@ -127,7 +129,13 @@ class HealthMonitor:
         """
         baseline = {}
         for node_id, health in unwrap_results(self._observe(node_ids), "list the services").items():
-            at_risk = [item for item in health.healthy if _is_at_risk(item, programs)]
+            history = self._histories[node_id]
+            if missing := self.drop_ignored(history.unrecovered):
+                raise RolloutFailedError(
+                    f"node {node_id} has rebooted, and these services have not recovered: {health.describe(missing)}",
+                    hint=_LOST_NODE_HINT,
+                )
+            at_risk = [item for item in history.starting.union(health.healthy) if _is_at_risk(item, programs)]
             if expected := self.drop_ignored({*at_risk, *down.get(node_id, ())}):
                 baseline[node_id] = expected
             self.unchecked += [(node_id, f"{title} ({reason})") for title, reason in health.unchecked.items()]
@@ -301,7 +309,7 @@ class HealthMonitor:
         for node_id, result in stopped.items():
             if isinstance(result, NodeError):
                 error = build_node_error(node_id, "finish the health check", result)
-                yield replace(error, hint=f"when the node is up, {RETRY_HINT} with the same options")
+                yield replace(error, hint=_LOST_NODE_HINT)
             else:
                 node_ids_by_items[self.get_sample(node_id).describe(result)].append(node_id)
         logs = format_names([f"/var/log/{project}/" for project in batch.projects]) or "the service's log"
@@ -368,7 +376,8 @@ class HealthMonitor:
             running = suspects[node_id].intersection(history.latest.healthy, history.recently_changed)
             return _drop_programs(running, history.list_restarted(running)) or None
 
-        self._watch(suspects, list_awaited, SUSPECT_SETTLE_SECONDS)
+        # A daemon that has just started connects a little later, and its connection needs the full period too.
+        self._watch(suspects, list_awaited, 2 * SUSPECT_SETTLE_SECONDS)
 
     def check_peers(
         self,

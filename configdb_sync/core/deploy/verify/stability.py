@@ -18,6 +18,7 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 
+from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
 from configdb_sync.fuel.nodes.readiness import get_item_kind, is_hosted
@@ -62,6 +63,7 @@ class _Track:
         mark: The item's current mark, such as a process ID, or None while it is not healthy.
         marks: All marks seen so far. The empty mark is excluded, because it does not identify a process.
         lost_marks: The marks that were followed by a sample in which the item was down.
+        was_interrupted: Whether the item has ever gone down or restarted after being healthy.
     """
 
     since: float
@@ -69,6 +71,7 @@ class _Track:
     is_unhealthy: bool = False
     marks: set[str] = field(default_factory=set)
     lost_marks: set[str] = field(default_factory=set)
+    was_interrupted: bool = False
 
     def update(self, mark: str | None, ended: float, *, is_unhealthy: bool) -> None:
         if mark:
@@ -77,6 +80,7 @@ class _Track:
             return
         if mark is None and self.mark:
             self.lost_marks.add(self.mark)
+        self.was_interrupted |= self.mark is not None
         self.since, self.mark, self.is_unhealthy = ended, mark, is_unhealthy
 
 
@@ -162,6 +166,20 @@ class HealthHistory:
     def stable(self) -> frozenset[str]:
         """The health items that have been healthy for ``SETTLE_SECONDS`` without restarting."""
         return frozenset(self.latest.healthy) - self.recently_changed
+
+    @property
+    def starting(self) -> frozenset[str]:
+        """The items of OpenStack daemons that are healthy and have never restarted, but are too young to be stable."""
+        young = {item for item in self.recently_changed if get_program(item) in KNOWN_PROGRAMS}
+        interrupted = {get_program(item) for item in young if self._tracks[item].was_interrupted}
+        return frozenset(item for item in young & self.latest.healthy.keys() if get_program(item) not in interrupted)
+
+    @property
+    def unrecovered(self) -> frozenset[str]:
+        """After a reboot, the items of OpenStack daemons that were healthy earlier and are not stable again."""
+        interrupted = {item for item, track in self._tracks.items() if self.has_rebooted and track.was_interrupted}
+        lost = interrupted - self.stable - self.latest.list_unassigned(interrupted)
+        return frozenset(item for item in lost if get_program(item) in KNOWN_PROGRAMS)
 
     def summarize(self) -> HealthSample | NodeError:
         """Combine the history into a single sample in which only stable items are listed as healthy."""
