@@ -24,6 +24,7 @@ from configdb_sync.operations.findings.model import (
     JOURNAL_KINDS,
     Finding,
     FindingKind,
+    can_spread,
     describe_drift_choices,
     describe_failed_value,
 )
@@ -164,9 +165,11 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
 def _explain_undeployed_keys(export: StatusExport) -> None:
     ids_by_note: dict[str, list[str]] = {}
     for environment_id, summary in export.deployments.items():
+        findings = (finding for finding in export.findings if finding.environment == environment_id)
+        refused_names = {finding.key for finding in findings if finding.key and can_spread(finding)}
         if summary.unknown_reason and summary.keys:
             note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."
-        elif names := summary.list_waiting_names():
+        elif names := summary.list_waiting_names(refused_names):
             note = f"not deployed: {format_names(names)}. Run `configdb-sync deploy --env {environment_id}`."
         else:
             continue

@@ -176,9 +176,14 @@ def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
     return sorted(groups.values(), key=lambda group: group[0].kind is FindingKind.PENDING)
 
 
+def can_spread(finding: Finding) -> bool:
+    """Return whether a finding reports a failed value that cannot be blocked (U39)."""
+    return finding.kind is FindingKind.VALUE_FAILED and NOT_BLOCKED in finding.text
+
+
 def describe_failed_value(finding: Finding) -> str:
     """Return the text of a ``value-failed`` finding, including whether the value can still spread (U39)."""
-    if NOT_BLOCKED in finding.text:
+    if can_spread(finding):
         return finding.text
     return f"{finding.text}. The change will not be applied to more nodes; {FAILURE_HINT}"
 

@@ -11,7 +11,6 @@ from itertools import groupby
 
 from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.basics.common.names import sanitize_line
-from configdb_sync.core.overrides.blocking import NOT_BLOCKED
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.operations.findings.detection import abbreviate_names
 from configdb_sync.operations.findings.model import (
@@ -19,6 +18,7 @@ from configdb_sync.operations.findings.model import (
     ROLLOUT_KINDS,
     Finding,
     FindingKind,
+    can_spread,
     describe_failed_value,
 )
 from configdb_sync.operations.findings.store import FindingStore
@@ -80,7 +80,7 @@ def _format_subjects(findings: Sequence[Finding]) -> str:
     """Format the affected nodes or keys. If there are none, return the text of the first finding."""
     if findings[0].kind is FindingKind.VALUE_FAILED:
         # Include the details, because this may be the only warning that a user sees before pressing Deploy Changes.
-        spreading_first = sorted(findings, key=lambda entry: NOT_BLOCKED not in entry.text)[:_MAX_FAILED_VALUES]
+        spreading_first = sorted(findings, key=can_spread, reverse=True)[:_MAX_FAILED_VALUES]
         text = ". ".join(
             shorten_message(describe_failed_value(entry), _MAX_FAILURE_LENGTH) for entry in spreading_first
         )

@@ -59,6 +59,15 @@ class TestRawOverrideOfANewKey:
         assert read_status(fuel) == "ACTIVE"
 
     @pytest.mark.usefixtures("output")
+    def test_no_output_advises_deploying_it(self, fuel: FuelCloud) -> None:
+        for command in ("sync", "status"):
+            result = fuel.cloud.cli(command)
+            assert "`configdb-sync deploy" not in result.out + result.err
+        fuel.env.overrides.set("workers", 9, role="compute")
+        assert "The change to workers takes effect" in fuel.cloud.cli("sync").out
+        assert "not deployed: workers. Run" in fuel.cloud.cli("status").err
+
+    @pytest.mark.usefixtures("output")
     @pytest.mark.sample("job")
     @pytest.mark.parametrize("observer", ["job", "watch", "deploy --yes"])
     def test_failure_ends_once_fuel_has_deployed_it(self, fuel: FuelCloud, observer: str) -> None:
