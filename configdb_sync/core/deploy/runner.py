@@ -231,8 +231,6 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
         _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
         if rollout.report.errors or _is_value_untested(rollout, batch, plan.batches[number:]):
             return
-        if _is_canary(batch, plan.batches[number:]):
-            _check_canary_stable(rollout, batch)
 
 
 def _is_value_untested(rollout: Rollout, batch: Batch, later_batches: Sequence[Batch]) -> bool:
@@ -244,22 +242,8 @@ def _is_value_untested(rollout: Rollout, batch: Batch, later_batches: Sequence[B
     undeployed_ids = rollout.report.undeployed.keys() & batch.keys.keys()
     if undeployed_ids & rollout.report.plan.members.keys():
         return True
-    return _is_canary(batch, later_batches) and bool(undeployed_ids)
-
-
-def _is_canary(batch: Batch, later_batches: Sequence[Batch]) -> bool:
-    return len(batch.keys) == 1 and any(len(later.keys) > 1 for later in later_batches)
-
-
-def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
-    """Raise ``RolloutFailedError`` if a canary could not test its options because a daemon was already crashing."""
-    (node_id,) = batch.keys
-    if programs := batch.list_programs(node_id) & rollout.health.list_unstable_programs(node_id):
-        raise RolloutFailedError(
-            f"the change could not be tested on node {node_id}, because {format_names(sorted(programs))} was"
-            " already unstable there",
-            hint=f"to test it on the next node, {RETRY_HINT}",
-        )
+    is_canary = len(batch.keys) == 1 and any(len(later.keys) > 1 for later in later_batches)
+    return is_canary and bool(undeployed_ids)
 
 
 def _explain_maintenance(rollout: Rollout, batch: Batch) -> None:
@@ -479,7 +463,7 @@ def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry, *, is_rolled_b
     if joint_clusters:
         yield from ("--together", ",".join(sorted(joint_clusters)))
     # The --check command may keep failing until the last node has been reverted.
-    allowed_stops = {*rollout.health.allowed_stops, *(() if is_rolled_back else rollout.unrepaired_probes)}
+    allowed_stops = {*rollout.health.allowed_stops, *(() if is_rolled_back else rollout.unrepaired_items)}
     if any(
         PROBE_ITEM in items
         for items in (*down.values(), *(entry.open_batch.services.values() if entry.open_batch else ()))

@@ -115,8 +115,8 @@ class HealthSample:
         checked: The titles of the checks that ran and found at least one healthy item.
         unchecked: The reason why a check could not run, keyed by the check's title. Checks for software that is not
             installed on the node are omitted.
-        unstable: The items that appeared, disappeared or changed their value in ``healthy`` between samples. Only set
-            if this object summarizes several samples.
+        unstable: The items that appeared, disappeared or changed their value in ``healthy`` between samples. Empty in
+            the result of ``parse_health``.
         stopped: The init services that are neither running nor about to start.
         unmanaged: The programs that Pacemaker started on this node but does not currently manage, for example because
             of maintenance mode.
@@ -124,7 +124,8 @@ class HealthSample:
         listed_kinds: Contains ``router`` if the checks could list all routers that are assigned to this node, and
             ``dhcp`` if they could list all of its DHCP servers. Only then does a missing item prove that it is no
             longer assigned to the node.
-        age: The number of seconds since any daemon on the node last started. It is 0 if unknown.
+        age: The number of seconds since any daemon on the node last started. It is 0 if unknown, or if Pacemaker
+            has yet to restart a daemon that has crashed.
         uptime: The number of seconds since the node booted. It is infinite if unknown.
     """
 
@@ -223,6 +224,7 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
         healthy.pop("rabbitmq:nova-compute", None)
     return replace(
         results["init"],
+        age=0 if results["pacemaker"].unstable else results["init"].age,
         healthy=healthy,
         unhealthy=frozenset(item for sample in samples for item in sample.unhealthy),
         checked=tuple(title for sample in samples for title in sample.checked),
@@ -281,6 +283,7 @@ def _parse_pacemaker(lines: list[str]) -> HealthSample:
     cluster = parse_cluster(lines)
     healthy = {MEMBERSHIP: ""} if cluster.is_member else {}
     unhealthy = set() if cluster.is_member else {MEMBERSHIP}
+    crashed = set()
     for resource in cluster.resources:
         item = f"pacemaker:{resource.primitive}"
         if not cluster.is_started(resource):
@@ -292,9 +295,11 @@ def _parse_pacemaker(lines: list[str]) -> HealthSample:
         elif pid := cluster.pids.get(resource.program):
             # Require a process, because Pacemaker reports a dead daemon as started until the next monitor operation.
             healthy[item] = pid
+        else:
+            crashed.add(item)
     local_resources = (resource for resource in cluster.resources if cluster.node in resource.nodes)
     unmanaged = frozenset(resource.program for resource in local_resources if not resource.is_managed)
-    return HealthSample(healthy, frozenset(unhealthy), unmanaged=unmanaged)
+    return HealthSample(healthy, frozenset(unhealthy), unstable=frozenset(crashed), unmanaged=unmanaged)
 
 
 def _parse_quorum(lines: list[str]) -> HealthSample:

@@ -1,4 +1,4 @@
-"""U37, U39: a daemon that was crashing before a batch is not held against it, and can be repaired in one command."""
+"""U37, U39, U43: a crashing daemon can be repaired in one command, and fails only a batch that changes its options."""
 
 from __future__ import annotations
 
@@ -64,14 +64,28 @@ def test_daemon_that_its_supervisor_has_given_up_is_started(controllers: MemoryC
 
 
 @pytest.mark.parametrize("redeploy", [False, True])
-def test_crash_with_another_cause_is_named_but_fails_no_batch(controllers: MemoryCloud, redeploy: bool) -> None:
+def test_crash_of_another_service_is_named_but_fails_no_batch(controllers: MemoryCloud, redeploy: bool) -> None:
     for node in controllers.nodes.values():
-        node.start(SCHEDULER)
-        node.crashing.add(SCHEDULER)
+        node.start("glance-api")
+        node.crashing.add("glance-api")
     controllers.override(OPTION, 60, "123")
     report = controllers.deploy(redeploy=redeploy)
     assert (report.exit_code, report.has_unchecked) == (ExitCode.OK, True)
-    assert f"{SCHEDULER}, which was already unstable (nodes 1, 2, 3)" in report.not_checked
+    assert "glance-api, which was already unstable (nodes 1, 2, 3)" in report.not_checked
+
+
+@pytest.mark.parametrize("pattern", ["+", "+-", "+--"])
+@pytest.mark.parametrize("redeploy", [False, True])
+def test_wrong_repair_stops_at_the_first_node(controllers: MemoryCloud, pattern: str, redeploy: bool) -> None:
+    break_in_fuel(controllers, pattern)
+    for node in controllers.nodes.values():
+        node.fatal_values["typo"] = SCHEDULER
+    controllers.override(OPTION, "typo", "123")
+    report = controllers.deploy(redeploy=redeploy)
+    assert (report.deployed_ids, report.unstarted_ids, len(report.failures)) == ((), ["2", "3"], 1)
+    assert not controllers.journal.stopped_services, "the rollout did not cause the outage"
+    controllers.override(OPTION, 60, "123")
+    assert controllers.deploy().deployed_ids == ("1", "2", "3")
 
 
 def test_peer_that_keeps_crashing_cannot_stand_in(controllers: MemoryCloud) -> None:
@@ -95,10 +109,15 @@ def test_service_that_has_restarted_once_is_still_checked(computes: MemoryCloud)
 
 
 def test_canary_that_keeps_crashing_clears_no_value_for_a_whole_batch(computes: MemoryCloud) -> None:
+    computes.nodes["1"].start("mcollective")
     computes.nodes["1"].crashing.add(SERVICE)
     computes.override(OPTION, 60, "123")
-    (error,) = computes.deploy().errors
-    assert ("could not be tested" in error.message, computes.list_undeployed()) == (True, "23")
+    report = computes.deploy()
+    assert (report.rolled_back_ids, report.unstarted_ids) == (("1",), ["2", "3"])
+    assert f"--retry --node 1 --allow-stop {SERVICE}" in str(report.notes)
+    computes.selected_ids = ["1"]
+    assert computes.deploy(retry=True, allow_stop=[SERVICE]).has_unchecked
+    computes.selected_ids = None
     assert computes.deploy().exit_code is ExitCode.OK
 
 

@@ -158,3 +158,9 @@ def test_restart_stops_no_unlisted_resource_even_indirectly(constraint: str) -> 
 def test_api_under_apache_is_not_started_through_init(application: str) -> None:
     steps = plan_restart(["nova-api", "ceilometer-api"], build_outputs(apache=f"9\n000 {application}"))
     assert steps == ["apache", "ceilometer-api", "init", "nova-api"]
+
+
+def test_old_daemons_prove_nothing_while_a_crashed_daemon_waits_for_pacemaker() -> None:
+    running = build_cluster(build_clone("p_heat-engine"))
+    crashed = running.replace('<process program="heat-engine" pid="7"/>', "")
+    assert [parse(init="upstart\nage 900", pacemaker=text).age for text in (running, crashed)] == [900, 0]

@@ -84,7 +84,7 @@ class Rollout:
         begun_keys: The keys of all started batches, by node ID. The revert instructions are based on these keys.
         known_unverified: The changes that Fuel deployed outside a rollout, and that this rollout has already tried to
             check, by node ID. They do not stop the rollout, even if their node was offline during the check.
-        unrepaired_probes: The probes that failed both before and after a batch. A revert cannot make them pass.
+        unrepaired_items: The probes and daemons that failed both before and after a batch. A revert cannot repair them.
         lost_ids: The nodes that stopped responding or rebooted during their checks.
         has_started: Whether the rollout has changed anything. From then on, errors are added to the report instead of
             being raised, so that the operator still receives a report of what was changed.
@@ -108,7 +108,7 @@ class Rollout:
     report: RolloutReport = field(init=False)
     begun_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
     known_unverified: Mapping[str, UnverifiedChange] = field(default_factory=dict, init=False)
-    unrepaired_probes: set[str] = field(default_factory=set, init=False)
+    unrepaired_items: set[str] = field(default_factory=set, init=False)
     lost_ids: set[str] = field(default_factory=set, init=False)
     has_started: bool = field(default=False, init=False)
 

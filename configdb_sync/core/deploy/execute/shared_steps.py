@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
@@ -26,7 +26,8 @@ from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.errors import NodeError, PlanChangedError
-from configdb_sync.fuel.nodes.readiness import is_own_probe
+from configdb_sync.fuel.nodes.health import get_program
+from configdb_sync.fuel.nodes.readiness import is_hosted, is_own_probe
 
 
 class BatchResult(NamedTuple):
@@ -165,7 +166,7 @@ def inspect_batch(
         healthy_ids = node_ids - {*stopped, *unsynced_ids}
     down_before = rollout.transactions.journal.load().stopped_services
     still_broken = broken_probes & {item for node_id in node_ids for item in rollout.health.get_sample(node_id).broken}
-    rollout.unrepaired_probes |= still_broken
+    rollout.unrepaired_items |= still_broken
     is_repair = broken_probes != still_broken or any(
         rollout.health.unstable.get(node_id) or down_before.get(node_id, frozenset()) - {PROBE_ITEM}
         for node_id in node_ids
@@ -186,12 +187,25 @@ def inspect_batch(
         for node_id, items in stopped.items()
         if not isinstance(items, NodeError) and (can_probe_blame or items != {PROBE_ITEM})
     }
+    _note_earlier_crashes(rollout, failed)
     down = list_outages(open_batch.services, stopped)
     # If a retry fails before the --check command runs, keep the record of the command's earlier failure.
     for node_id in node_ids - healthy_ids:
         if PROBE_ITEM in down_before.get(node_id, ()):
             down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}
     return BatchResult(healthy_ids, down, unread or {}, failed, lost_ids)
+
+
+def _note_earlier_crashes(rollout: Rollout, failed: Mapping[str, frozenset[str]]) -> None:
+    """Name the failed daemons that were already unstable. The plan cannot, because it has only one sample."""
+    for node_id, items in failed.items():
+        if programs := set(map(get_program, items.intersection(rollout.health.unstable.get(node_id, ())))):
+            rollout.unrepaired_items |= programs
+            note = (
+                f"{format_names(sorted(programs))} was already unstable. If this change is not meant to repair it,"
+                f" add --retry --node {node_id} --allow-stop {','.join(sorted(programs))}"
+            )
+            rollout.services.notes.append((node_id, note))
 
 
 def check_health(
@@ -220,15 +234,15 @@ def list_outages(
 ) -> dict[str, frozenset[str]]:
     """Return the items to record as down after a health check, so that the next rollout expects them, by node ID.
 
-    If a node's check is unfinished, all of its items are included. A probe that has never passed is not an outage,
-    because reverting the change cannot make it pass.
+    If a node's check is unfinished, all of its items are included. An item that was unhealthy before the batch is not
+    an outage, because reverting the change cannot repair it. A router or DHCP server may have come from another node.
     """
     outages = {}
     for node_id, items in stopped.items():
         expected = baseline.get(node_id, frozenset())
         if isinstance(items, NodeError):
             outages[node_id] = expected - {PROBE_ITEM}
-        elif broken := frozenset(item for item in items if item in expected or not is_own_probe(item)):
+        elif broken := frozenset(item for item in items if item in expected or item == PROBE_ITEM or is_hosted(item)):
             outages[node_id] = broken
     return outages
 

@@ -3,7 +3,7 @@
 Fuel reports a deployment as successful if all tasks succeed, even if a service is down, so a rollout checks the nodes
 itself. ``fuel.nodes.health`` describes a node as a set of *health items*, such as ``nova-api`` or
 ``haproxy:keystone-1``. Every item that was healthy before a batch must be healthy after it. A daemon that the batch
-restarts must also pass its own probes, even if it failed them before.
+restarts must also stay up and pass its own probes, even if it did not before.
 
 In all of these checks, an item is *healthy* only if it is stable as defined in ``stability``. This module samples the
 nodes repeatedly, and stops waiting as soon as the result is clear.
@@ -167,15 +167,14 @@ class HealthMonitor:
         started. Programs that were already restarting repeatedly before the batch are excluded. Raises
         ``RolloutFailedError``.
         """
-        started = {node_id: set(names) - self.list_unstable_programs(node_id) for node_id, names in programs.items()}
+        started = {
+            node_id: set(names).difference(map(get_program, self.unstable.get(node_id, ())))
+            for node_id, names in programs.items()
+        }
         return {
             node_id: frozenset(item for item in health.healthy if get_program(item) in started[node_id])
             for node_id, health in unwrap_results(self._sample(programs), "list the services").items()
         }
-
-    def list_unstable_programs(self, node_id: str) -> set[str]:
-        """Return the programs that were unstable on a node before its batch and have not recovered."""
-        return set(map(get_program, self.unstable.get(node_id, ())))
 
     def list_unmanaged_programs(self, node_id: str) -> frozenset[str]:
         """Return the running programs whose Pacemaker resources were unmanaged in the node's last health sample."""
@@ -184,7 +183,7 @@ class HealthMonitor:
     def review_unstable(self, node_ids: Collection[str]) -> None:
         """Recheck the services that were unstable before a batch, and note which have recovered.
 
-        Services that are still unstable are reported, but do not fail the batch.
+        Services that are still unstable are only reported, because they do not read the batch's options.
         """
         node_ids = [node_id for node_id in node_ids if self.unstable.get(node_id)]
         for node_id in node_ids:
@@ -214,8 +213,8 @@ class HealthMonitor:
         Args:
             check_interruption: Called regularly during the wait. If it raises ``RolloutInterruptedError``, the items
                 found unhealthy so far are attached to the error.
-            applied: The batch whose change has just been applied. The daemons that it restarted must pass their own
-                probes, even if these are not among the ``expected`` items (U43).
+            applied: The batch whose change has just been applied. The daemons that it restarted must stay up and pass
+                their own probes, even if these are not among the ``expected`` items (U43).
 
         Returns:
             The unhealthy items by node ID. The value is a ``NodeError`` if the result says nothing about the change,
@@ -234,6 +233,8 @@ class HealthMonitor:
             sample, items = self.get_sample(node_id), required[node_id]
             if applied and node_id in applied.keys:
                 items |= self.drop_ignored(_list_due_probes(applied, node_id, samples_before[node_id], sample))
+                programs = applied.list_programs(node_id)
+                items |= {item for item in self.unstable.get(node_id, ()) if get_program(item) in programs}
             return items - sample.list_unassigned(items)
 
         def find_problem(node_id: str) -> frozenset[str] | NodeError:
