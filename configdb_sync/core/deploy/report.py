@@ -43,6 +43,10 @@ class RollbackFailedError(ServiceStoppedError):
     """A service is still unhealthy after a rollback."""
 
 
+class CheckFailedError(RolloutFailedError):
+    """The ``--check`` command failed."""
+
+
 class DegradedClusterError(UnsafeError):
     """A node was not deployed, because another member of its cluster is offline or unhealthy (U37)."""
 

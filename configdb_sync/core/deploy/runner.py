@@ -411,13 +411,15 @@ def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
 def _describe_revert(rollout: Rollout, entry: JournalEntry) -> str:
     """Return instructions for reverting the values that the rollout started to deploy, on all planned nodes."""
     report = rollout.report
+    unstoppable = [failure.unstoppable for failure in report.failures if failure.unstoppable]
+    raw_keys = {(address.key,) for address in unstoppable}
     causes: list[Change] = []
     with suppress(ConfigDBSyncError):  # If ConfigDB is unavailable, give less specific instructions.
-        causes = rollout.target.find_causes(_list_suspect_keys(rollout))
-    unstoppable = [failure.unstoppable for failure in report.failures if failure.unstoppable]
+        suspects = [(node_id, key) for node_id, key in _list_suspect_keys(rollout) if key not in raw_keys]
+        causes = rollout.target.find_causes(suspects)
     is_rolled_back = bool(report.rolled_back_ids) and not (entry.node_ids or report.undeployed or report.deployed_ids)
-    arguments = list(_iter_revert_arguments(rollout, entry, is_rolled_back=is_rolled_back))
-    return format_revert_instructions(causes, arguments, unstoppable, is_rolled_back=is_rolled_back)
+    arguments = None if is_rolled_back else list(_iter_revert_arguments(rollout, entry))
+    return format_revert_instructions(causes, arguments, unstoppable)
 
 
 def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
@@ -449,12 +451,11 @@ def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
     ]
 
 
-def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry, *, is_rolled_back: bool) -> Iterator[str]:
+def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[str]:
     """Yield the ``deploy`` arguments for a revert, which pass the safety checks and select only affected nodes."""
     plan, down = rollout.report.plan, entry.stopped_services
     node_ids = sorted({*rollout.begun_keys, *down}, key=natural_sort_key)
-    # If all nodes were rolled back, there is nothing to revert, and a correction should reach all nodes.
-    if node_ids and not is_rolled_back:
+    if node_ids:
         yield from ("--node", ",".join(node_ids))
     joint_clusters = {
         next(cluster.name for cluster in CLUSTERS if plan.members[node_id].intersection(cluster.roles))
@@ -463,7 +464,7 @@ def _iter_revert_arguments(rollout: Rollout, entry: JournalEntry, *, is_rolled_b
     if joint_clusters:
         yield from ("--together", ",".join(sorted(joint_clusters)))
     # The --check command may keep failing until the last node has been reverted.
-    allowed_stops = {*rollout.health.allowed_stops, *(() if is_rolled_back else rollout.unrepaired_items)}
+    allowed_stops = {*rollout.health.allowed_stops, *rollout.unrepaired_items}
     if any(
         PROBE_ITEM in items
         for items in (*down.values(), *(entry.open_batch.services.values() if entry.open_batch else ()))

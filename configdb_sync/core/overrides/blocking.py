@@ -247,8 +247,8 @@ def format_removal_command(address: RawAddress) -> str:
 def describe_unstoppable(address: RawAddress) -> str:
     """Return a warning that a raw override cannot be blocked, with the command that removes it."""
     return (
-        f"{NOT_BLOCKED}, because this kind of raw override cannot be blocked; remove it with"
-        f" {format_removal_command(address)}"
+        f"{NOT_BLOCKED}, because this kind of raw override cannot be blocked; restore its previous value, or"
+        f" remove it with {format_removal_command(address)}"
     )
 
 

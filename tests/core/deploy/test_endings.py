@@ -58,7 +58,7 @@ def test_rollback(computes: MemoryCloud) -> None:
         f'Blocked: {OPTION} = "bad" will not be applied to more nodes',
         (
             "Next: correct the override, or revert it with `configdb-sync history undo 1`. Then run"
-            " `configdb-sync deploy`."
+            " `configdb-sync deploy` with the same options."
         ),
         "Stopped.",
     ]
@@ -77,6 +77,21 @@ def test_service_that_the_rollback_does_not_repair_needs_no_revert(computes: Mem
     computes.nodes["1"].write_options({"a/b": BAD})
     *_, next_step, _ = render_rollout_report(deploy(computes, OPTION, 5))
     assert ("unrelated edit" in next_step, "undo" in next_step) == (True, False)
+
+
+def test_check_that_also_fails_after_the_rollback_needs_no_revert(computes: MemoryCloud) -> None:
+    *lines, next_step, _ = render_rollout_report(deploy(computes, OPTION, 5, check="/no/such/command"))
+    assert "even though the previous options were restored" in str(lines)
+    assert ("deploy --retry" in next_step, "undo" in next_step) == (True, False)
+    assert computes.deploy(retry=True, check="true").deployed_ids == ("1", "2", "3")
+
+
+def test_retry_that_is_cut_short_needs_no_revert(computes: MemoryCloud) -> None:
+    fail_task(computes)
+    computes.engine.failing.clear()
+    computes.engine.actions["update_hosts"] = lambda _: computes.nodes["1"].reboot()
+    *_, next_step, _ = render_rollout_report(computes.deploy(retry=True))
+    assert next_step.startswith("Next: when the node is up")
 
 
 def test_command_that_skips_the_check_is_offered_only_for_a_revert(computes: MemoryCloud) -> None:

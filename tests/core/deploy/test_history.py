@@ -58,6 +58,16 @@ class TestRawOverrideOfANewKey:
         fuel.deploy()
         assert read_status(fuel) == "ACTIVE"
 
+    def test_next_step_also_reverts_the_rules_of_the_same_rollout(self, fuel: FuelCloud) -> None:
+        fuel.cloud.put_overrides(None, "globals", {"new_key": 1})
+        fuel.env.overrides.set("workers", 666, role="compute")
+        fuel.get_node(2).bad_values[666] = NOVA
+        next_step = fuel.cloud.cli("deploy", "--yes").out.partition("Next: ")[2]
+        *reverts, deploy = re.findall("`configdb-sync ([^`]*)`", next_step)
+        for command in (*reverts, f"{deploy} --yes"):
+            assert fuel.cloud.cli(*shlex.split(command)).code == ExitCode.OK
+        assert (NOVA in fuel.get_node(2).processes, read_status(fuel)) == (True, "ACTIVE")
+
     @pytest.mark.usefixtures("output")
     def test_no_output_advises_deploying_it(self, fuel: FuelCloud) -> None:
         for command in ("sync", "status"):

@@ -7,9 +7,11 @@ from datetime import UTC, datetime
 
 import pytest
 
-from configdb_sync.core.deploy.show.revert_instructions import find_causes
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.core.deploy.show.revert_instructions import find_causes, format_revert_instructions
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.rules import ALL_NODES, Change, Rule
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.rules import ALL_NODES, BlockChange, Change, Rule
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RULE = Rule(scope=ALL_NODES, key=("debug",), value=True, author="alice", created_at=NOW)
@@ -28,3 +30,9 @@ FIRST = Change(revision=1, action="set", author="alice", time=NOW, added=(RULE,)
 def test_only_the_last_setting_of_a_key_is_undone(action: str, rule: Rule, revisions: list[int]) -> None:
     history = [FIRST, replace(FIRST, revision=2, action=action, added=(rule,))]
     assert [change.revision for change in find_causes(history, [(Node("1"), RULE.key)], NOW)] == revisions
+
+
+def test_removed_raw_override_is_restored_only_if_its_removal_was_the_cause() -> None:
+    block = BlockChange("globals", (), "overrides", "debug", compute_digest(1), compute_digest(ABSENT))
+    advice = format_revert_instructions([replace(FIRST, added=(), blocks=(block,))], [], [])
+    assert "If removing an override caused the failure" in advice

@@ -260,6 +260,13 @@ def run_probe(
     if rollout.probe is None:
         return True
     if error := rollout.probe.run(node_ids, check_interruption):
+        if open_batch.is_rolling_back:
+            error = replace(
+                error,
+                message="the `check` command fails even though the previous options were restored",
+                hint="correct the command or repair what it reports, and run `configdb-sync deploy --retry` with"
+                f" `check`. To skip the check instead, use `allow_stop={PROBE_ITEM}`",
+            )
         rollout.add_errors(error)
         return False
     rollout.health.checked += [(node_id, "your command") for node_id in sorted(node_ids, key=natural_sort_key)]

@@ -12,6 +12,7 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
+    CheckFailedError,
     RollbackFailedError,
     RolloutReport,
     ServiceStoppedError,
@@ -86,16 +87,19 @@ def _choose_next_step(report: RolloutReport) -> str | None:
     """Return the single most useful advice for a rollout that has stopped, or None if it has not."""
     if not report.errors:
         return None
-    error = report.errors[0]
+    error, last_error = report.errors[0], report.errors[-1]
     if report.has_open_batch:
         resume = f"{RETRY_HINT} with the same options"
         return resume if not error.hint else error.hint if _suggests_deploy(error) else f"{error.hint}; then {resume}"
     # If the previous options were restored without an error and still do not work, reverting the override cannot help.
-    if isinstance(report.errors[-1], RollbackFailedError) and all(
-        isinstance(other, ServiceStoppedError) for other in report.errors
-    ):
-        return report.errors[-1].hint
-    if report.failures or isinstance(error, ServiceStoppedError):
+    has_one_cause = any(
+        all(isinstance(other, kind) for other in report.errors) for kind in (ServiceStoppedError, CheckFailedError)
+    )
+    if has_one_cause and isinstance(last_error, RollbackFailedError | CheckFailedError) and last_error.hint:
+        return last_error.hint
+    # A retry that was cut short still lists the earlier failure, but has not confirmed it.
+    has_new_failure = not set(report.failures) <= set(report.plan.failures)
+    if has_new_failure or isinstance(error, ServiceStoppedError):
         return report.way_back
     return error.hint or report.way_back
 

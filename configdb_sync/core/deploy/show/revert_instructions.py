@@ -7,7 +7,7 @@ the bad value. The advice is therefore based on the last change to each key that
 last change to the key  advice
 ======================  ================================================================================
 set a value             Undo the change.
-removed a rule          Undo the change if the operator finds that the removal caused the failure.
+removed an override     Undo the change if the operator finds that the removal caused the failure.
 was an undo             No undo, because undoing an undo could restore the bad value.
 expired or is unknown   No undo. The operator is referred to the history.
 ======================  ================================================================================
@@ -19,9 +19,11 @@ import shlex
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
+from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.blocking import format_removal_command
+from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Change
 
@@ -52,38 +54,38 @@ def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
 
 
 def format_revert_instructions(
-    causes: Sequence[Change],
-    deploy_arguments: Sequence[str],
-    unstoppable: Sequence[RawAddress],
-    *,
-    is_rolled_back: bool,
+    causes: Sequence[Change], deploy_arguments: Sequence[str] | None, unstoppable: Sequence[RawAddress]
 ) -> str:
     """Return instructions for reverting a rollout.
 
     Args:
-        causes: The result of ``find_causes``.
-        deploy_arguments: The arguments that ``deploy`` needs for the revert.
-        unstoppable: The failed raw overrides that cannot be blocked, and therefore must be removed.
-        is_rolled_back: Whether no node has the change anymore. Only then do the arguments also suit a correction.
+        causes: The result of ``find_causes``, for the keys that are not ``unstoppable``.
+        deploy_arguments: The arguments that ``deploy`` needs for the revert, or None if all nodes were rolled back. The
+            operator can then correct the change instead, and must repeat options such as ``--check`` and ``--node``.
+        unstoppable: The failed raw overrides that cannot be blocked.
     """
-    deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
+    deploy, action = "`configdb-sync deploy` with the same options", "Correct the override, or revert it"
+    if deploy_arguments is not None:
+        deploy, action = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`", "Revert the change"
+    settings = list(filter(_has_set_value, causes))
+    removals = [change for change in causes if change not in settings]
+    sentences = [f"{action} with {_format_undos(settings)}."] if settings else []
     if unstoppable:
         commands = ", ".join(map(format_removal_command, dict.fromkeys(unstoppable)))
-        return f"Remove the raw override with {commands}. Then run {deploy}."
-    settings = [change for change in causes if change.added or change.blocks]
-    removals = [change for change in causes if change not in settings]
-    if settings:
-        action = "Correct the override, or revert it" if is_rolled_back else "Revert the change"
-        sentences = [f"{action} with {_format_undos(settings)}. Then run {deploy}."]
-    else:
-        sentences = [f"To revert, restore the last working overrides, and run {deploy}."]
+        sentences.append(f"Restore the raw override's previous value, or remove it with {commands}.")
+    lead = "Then" if sentences else "To revert, restore the last working overrides, and"
+    sentences.append(f"{lead} run {deploy}.")
     if removals:
         sentences.append(f"If removing an override caused the failure, first run {_format_undos(removals)}.")
     if any(change.removed for change in settings):
         sentences.append("An undo restores the previous value. If that value never worked either, unset the override.")
-    if not causes:
+    if not (causes or unstoppable):
         sentences.append("`configdb-sync history list` shows whether you have already restored the overrides.")
     return " ".join(sentences)
+
+
+def _has_set_value(change: Change) -> bool:
+    return bool(change.added) or any(block.after != compute_digest(ABSENT) for block in change.blocks)
 
 
 def _format_undos(changes: Sequence[Change]) -> str:

@@ -321,8 +321,9 @@ class HealthMonitor:
             if is_rollback:
                 yield RollbackFailedError(
                     f"{subject} after the rollback: {details}",
-                    hint="look for an unrelated edit to the service's files since its last start. Correct it, start"
-                    " the service, and run `configdb-sync deploy --retry`",
+                    hint="the previous options fail too, so look for an unrelated edit to the service's files, or a"
+                    " changed password. Correct that or the override, start the service, and run"
+                    " `configdb-sync deploy --retry`",
                 )
                 continue
             hint = "if the service is meant to stop, deploy again with `retry`, and list the service in `allow_stop`"

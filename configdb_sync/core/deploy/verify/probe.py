@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.core.deploy.report import RolloutFailedError
+from configdb_sync.core.deploy.report import CheckFailedError
 
 PROBE_ITEM = "check:command"
 """The health item that represents the ``--check`` command. The command is not stored, so only a rollout can run it."""
@@ -41,7 +41,7 @@ class CommandProbe:
 
     def run(
         self, node_ids: Collection[str], check_interruption: Callable[[], None] | None = None
-    ) -> RolloutFailedError | None:
+    ) -> CheckFailedError | None:
         """Run the command for the nodes of a batch. Return an error if it fails, otherwise None.
 
         ``check_interruption`` is called regularly during the run. If it raises an exception, the command is killed.
@@ -58,7 +58,7 @@ class CommandProbe:
             if exit_code == 0:
                 return None
             problem = f"exited with {exit_code}"
-        return RolloutFailedError(
+        return CheckFailedError(
             f"the `check` command {problem} after the deployment of {format_node_ids(sorted_ids)}; see its output on"
             " standard error"
         )
