@@ -322,7 +322,7 @@ def _describe_awaited(wait: HealthWait) -> str:
     if missing := wait.missing - wait.restarted:
         parts.append(f"{format_names(sorted(missing))} not up")
     subject = format_names(sorted(wait.items)) if 0 < len(wait.items) <= _MAX_AWAITED_NAMES else "all services"
-    return "; ".join(parts) or f"{subject} must stay up for {SETTLE_SECONDS:.0f} s"
+    return "; ".join(parts) or f"{subject} must stay up for at least {SETTLE_SECONDS:.0f} s"
 
 
 class _SignalHandler:

@@ -52,6 +52,7 @@ def test_wrong_repair_is_rolled_back_and_the_right_one_passes(controllers: Memor
     assert any(f"already unhealthy: {item}" in line and f"--allow-stop {item}" in line for line in report.plan.warnings)
     assert (report.rolled_back_ids, report.deployed_ids, len(report.failures)) == (("1",), (), 1)
     assert not controllers.journal.stopped_services, "the rollout did not cause the outage"
+    assert f"--retry --node 1 --allow-stop {item}" in str(report.notes)
 
     controllers.override(KEYS[item], "correct", "123")
     report = controllers.deploy()
@@ -124,6 +125,15 @@ def test_killed_repair_is_resumed_although_the_peers_are_still_broken(controller
     controllers.override(KEYS["api:glance-api"], "correct", "123")
     controllers.deploy_until(HealthMonitor, "find_stopped")
     assert controllers.deploy().deployed_ids == ("1", "2", "3")
+
+
+def test_repair_after_a_killed_attempt_does_not_report_the_old_outage(controllers: MemoryCloud) -> None:
+    break_item(controllers, "api:glance-api")
+    controllers.override(KEYS["api:glance-api"], "typo", "123")
+    controllers.deploy_until(HealthMonitor, "find_stopped")
+    controllers.override(KEYS["api:glance-api"], "correct", "123")
+    report = controllers.deploy()
+    assert (report.deployed_ids, report.has_unchecked) == (("1", "2", "3"), False)
 
 
 def test_check_command_that_fails_after_a_repair_does_not_fail_the_value(controllers: MemoryCloud) -> None:

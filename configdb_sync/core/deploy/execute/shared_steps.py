@@ -11,6 +11,7 @@ earlier, the next rollout repeats the steps.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import NamedTuple
@@ -187,7 +188,7 @@ def inspect_batch(
         for node_id, items in stopped.items()
         if not isinstance(items, NodeError) and (can_probe_blame or items != {PROBE_ITEM})
     }
-    _note_earlier_crashes(rollout, failed)
+    _note_earlier_failures(rollout, failed, still_broken)
     down = list_outages(open_batch.services, stopped)
     # If a retry fails before the --check command runs, keep the record of the command's earlier failure.
     for node_id in node_ids - healthy_ids:
@@ -196,14 +197,15 @@ def inspect_batch(
     return BatchResult(healthy_ids, down, unread or {}, failed, lost_ids)
 
 
-def _note_earlier_crashes(rollout: Rollout, failed: Mapping[str, frozenset[str]]) -> None:
-    """Name the failed daemons that were already unstable. The plan cannot, because it has only one sample."""
+def _note_earlier_failures(rollout: Rollout, failed: Mapping[str, frozenset[str]], broken_probes: set[str]) -> None:
+    """Name the failed daemons and probes that were unhealthy before the batch, and the flags that waive them."""
     for node_id, items in failed.items():
-        if programs := set(map(get_program, items.intersection(rollout.health.unstable.get(node_id, ())))):
-            rollout.unrepaired_items |= programs
+        unstable_programs = map(get_program, items.intersection(rollout.health.unstable.get(node_id, ())))
+        if names := sorted({*unstable_programs, *(items & broken_probes)}):
+            rollout.unrepaired_items.update(names)
             note = (
-                f"{format_names(sorted(programs))} was already unstable. If this change is not meant to repair it,"
-                f" add --retry --node {node_id} --allow-stop {','.join(sorted(programs))}"
+                f"already unhealthy before the change: {format_names(names)}. Unless this change is the repair, add"
+                f" --retry --node {node_id} --allow-stop {shlex.quote(','.join(names))}"
             )
             rollout.services.notes.append((node_id, note))
 

@@ -127,6 +127,8 @@ class HealthMonitor:
                 items.
             programs: The programs that the batch may restart, or None if it runs Fuel tasks.
         """
+        # The new batch supersedes the results of a resumed batch on the same nodes.
+        self.unchecked = [(node_id, text) for node_id, text in self.unchecked if node_id not in node_ids]
         baseline = {}
         for node_id, health in unwrap_results(self._observe(node_ids), "list the services").items():
             history = self._histories[node_id]
