@@ -8,6 +8,7 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.report import DegradedClusterError, ServiceStoppedError
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 
@@ -86,6 +87,20 @@ def test_wrong_repair_stops_at_the_first_node(controllers: MemoryCloud, pattern:
     assert not controllers.journal.stopped_services, "the rollout did not cause the outage"
     controllers.override(OPTION, 60, "123")
     assert controllers.deploy().deployed_ids == ("1", "2", "3")
+
+
+@pytest.mark.parametrize("pattern", ["+", "+-", "+--"])
+@pytest.mark.parametrize("redeploy", [False, True])
+@pytest.mark.parametrize(("value", "deployed_ids"), [("typo", ()), (60, ("1", "2", "3"))], ids=["wrong", "correct"])
+def test_killed_repair_is_checked_as_strictly_when_it_resumes(
+    controllers: MemoryCloud, pattern: str, redeploy: bool, value: object, deployed_ids: tuple[str, ...]
+) -> None:
+    break_in_fuel(controllers, pattern)
+    for node in controllers.nodes.values():
+        node.fatal_values["typo"] = SCHEDULER
+    controllers.override(OPTION, value, "123")
+    controllers.deploy_until(HealthMonitor, "find_stopped", redeploy=redeploy)
+    assert controllers.deploy(redeploy=redeploy).deployed_ids == deployed_ids
 
 
 def test_peer_that_keeps_crashing_cannot_stand_in(controllers: MemoryCloud) -> None:

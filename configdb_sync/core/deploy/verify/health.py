@@ -236,7 +236,9 @@ class HealthMonitor:
             if applied and node_id in applied.keys:
                 items |= self.drop_ignored(_list_due_probes(applied, node_id, samples_before[node_id], sample))
                 programs = applied.list_programs(node_id)
-                items |= {item for item in self.unstable.get(node_id, ()) if get_program(item) in programs}
+                # A resumed batch does not know what was unstable before it, so also require every daemon that has run.
+                seen = histories[node_id].seen_daemons.union(self.unstable.get(node_id, ()))
+                items |= self.drop_ignored({item for item in seen if get_program(item) in programs})
             return items - sample.list_unassigned(items)
 
         def find_problem(node_id: str) -> frozenset[str] | NodeError:
@@ -394,8 +396,15 @@ class HealthMonitor:
 
         ``members`` contains the clustered roles by node ID, and ``conditions`` contains the current status of all
         nodes. For a resumed batch, ``baseline`` contains the items that worked on its nodes before it started. Any
-        other probe may fail on the peers, because the batch may be the first step of its repair.
+        other probe, or daemon that reads its options, may fail on the peers, because the batch may be their repair.
         """
+        programs = {program for batch in batches for node_id in batch.keys for program in batch.list_programs(node_id)}
+
+        def is_under_repair(item: str) -> bool:
+            if baseline is None or item in baseline:
+                return False
+            return is_own_probe(item) or get_program(item) in programs
+
         members = {node_id: roles for node_id, roles in members.items() if node_id in conditions}
         pairs = list(_pair_with_peers(batches, members, conditions))
         problems = {}
@@ -405,7 +414,7 @@ class HealthMonitor:
             elif items := self.drop_ignored(_drop_programs(conditions[peer_id].down, conditions[node_id].down)):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         direct_ids = {node_id for batch in batches if batch.is_direct for node_id in batch.keys}
-        problems = problems or self._find_degraded_peers(pairs, members, direct_ids, baseline)
+        problems = problems or self._find_degraded_peers(pairs, members, direct_ids, is_under_repair)
         if problems:
             refused_ids = list(dict.fromkeys(node_id for node_id, peer_id in pairs if peer_id in problems))
             raise DegradedClusterError(
@@ -420,7 +429,7 @@ class HealthMonitor:
         pairs: Sequence[tuple[str, str]],
         members: Mapping[str, frozenset[str]],
         direct_ids: Collection[str],
-        baseline: Collection[str] | None,
+        is_under_repair: Callable[[str], bool],
     ) -> dict[str, str]:
         """Return a problem description for each peer that could not take over from a node being deployed.
 
@@ -449,8 +458,7 @@ class HealthMonitor:
                 problems[peer_id] = f"unreachable: {peer.message}"
                 continue
             items = self.drop_ignored(find_degraded_items(own, members[node_id], peer, members[peer_id]))
-            if baseline is not None:
-                items = frozenset(item for item in items if item in baseline or not is_own_probe(item))
+            items = frozenset(item for item in items if not is_under_repair(item))
             if node_id in direct_ids:
                 items -= {GALERA_ITEM}  # Only Fuel's tasks can restart the database.
             if items:

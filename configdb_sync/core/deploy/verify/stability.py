@@ -168,6 +168,12 @@ class HealthHistory:
         return frozenset(self.latest.healthy) - self.recently_changed
 
     @property
+    def seen_daemons(self) -> frozenset[str]:
+        """The daemons that were running in at least one sample."""
+        seen = (item for item, track in self._tracks.items() if track.mark is not None or track.was_interrupted)
+        return frozenset(filter(is_daemon, seen))
+
+    @property
     def starting(self) -> frozenset[str]:
         """The items of OpenStack daemons that are healthy and have never restarted, but are too young to be stable."""
         young = {item for item in self.recently_changed if get_program(item) in KNOWN_PROGRAMS}
