@@ -404,8 +404,8 @@ def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
     if report.deployed_ids and rollout.probe is None and rollout.health.may_stop(PROBE_ITEM):
         yield "your --check command, because of --allow-stop"
     elif report.deployed_ids and rollout.probe is None:
-        command = shlex.quote(str(EXAMPLE_CHECK)) if EXAMPLE_CHECK.exists() else "COMMAND"
-        yield f"whether real requests succeed; to test them, use --check {command}"
+        example = f" (for controllers: {shlex.quote(str(EXAMPLE_CHECK))})" if EXAMPLE_CHECK.exists() else ""
+        yield f"whether real requests succeed; to test them, use --check COMMAND{example}"
 
 
 def _describe_revert(rollout: Rollout, entry: JournalEntry) -> str:

@@ -102,6 +102,9 @@ def test_command_that_skips_the_check_is_offered_only_for_a_revert(computes: Mem
 def test_success_points_to_the_example_check(computes: MemoryCloud) -> None:
     assert list(render_rollout_report(deploy(computes, OPTION, 5))) == [
         "Checked: services (nodes 1, 2, 3)",
-        f"Not checked: whether real requests succeed; to test them, use --check {EXAMPLE_CHECK}",
+        (
+            "Not checked: whether real requests succeed; to test them, use --check COMMAND (for controllers:"
+            f" {EXAMPLE_CHECK})"
+        ),
         "Deployed nodes 1, 2, 3.",
     ]
