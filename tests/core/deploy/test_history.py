@@ -147,6 +147,16 @@ class TestResetSeenByDeploy:
         assert (computes.journal.node_ids, computes.view.read_rules().attempts) == (set(), ())
         assert computes.clock.elapsed == start
 
+    @pytest.mark.parametrize(("status", "is_announced"), [("ready", True), ("discover", False)])
+    def test_dry_run_announces_only_a_batch_that_will_be_finished(
+        self, computes: MemoryCloud, status: str, is_announced: bool
+    ) -> None:
+        computes.override(OPTION, 5, "123")
+        computes.deploy_until(HealthMonitor, "find_stopped")
+        computes.nailgun.set_all_statuses(status)
+        warnings = computes.transactions.list_warnings(computes.plan())
+        assert ("interrupted" in str(warnings)) is is_announced
+
     def test_keeps_a_failed_value_blocked(self, computes: MemoryCloud) -> None:
         for value in (4, BAD):
             computes.override("workers", value, "123")

@@ -36,7 +36,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
-from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES, READY, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES, READY, UNDEPLOYED_STATUSES, get_skip_reason
 from configdb_sync.fuel.nailgun.transactions import (
     PARENT_NAME,
     TaskStatus,
@@ -94,7 +94,11 @@ class FuelTransactions:
         Examples are an interrupted batch that must be finished first, a running Fuel deployment, and changes that were
         saved in Fuel but not deployed.
         """
-        if self.journal.load().open_batch is not None:
+        open_batch = self.journal.load().open_batch
+        # A rollout discards the batch if its nodes have been erased, for example by Reset Environment.
+        if open_batch and any(
+            node.uid in open_batch.batch.keys and node.status not in UNDEPLOYED_STATUSES for node in self.list_nodes()
+        ):
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
             self.check_plugin_enabled()
