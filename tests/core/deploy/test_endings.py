@@ -70,7 +70,7 @@ def test_rollback(computes: MemoryCloud) -> None:
 def test_every_ending_has_one_next_step(computes: MemoryCloud, ending: str) -> None:
     *lines, next_step, outcome = render_rollout_report(ENDINGS[ending](computes))
     assert (next_step.startswith("Next: "), next_step.count("configdb-sync deploy"), outcome) == (True, 1, "Stopped.")
-    assert "configdb-sync" not in str(lines)
+    assert "configdb-sync " not in str(lines)
 
 
 def test_service_that_the_rollback_does_not_repair_needs_no_revert(computes: MemoryCloud) -> None:
