@@ -247,13 +247,13 @@ class TestWithStages:
     def list_messages(self, fuel: FuelCloud) -> list[str]:
         return [entry["message"] for entry in fuel.nailgun.notifications]
 
-    def test_commands_say_that_fuel_will_apply_the_change(self, fuel: FuelCloud) -> None:
+    def test_commands_say_that_fuel_may_apply_the_change(self, fuel: FuelCloud) -> None:
         path = fuel.cloud.root.with_name("overrides.yaml")
         path.write_text("version: 1\nname: git\noverrides:\n- {key: debug, value: true, all: true}\n")
         for arguments in (("set", "workers=7", "--all"), ("set", "workers=8", "--all", "--sync"), ("apply", path)):
             result = fuel.cloud.cli("override", *arguments)
             assert (result.out + result.err).count(
-                "Fuel's next deployment will apply this change without health checks"
+                "Fuel's next deployment may apply this change without health checks"
             ) == 1
 
     def test_change_is_announced_once_without_its_value_and_without_a_wait(self, fuel: FuelCloud) -> None:
