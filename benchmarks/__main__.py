@@ -89,6 +89,7 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"one of: {', '.join(available_names)}")
     parser.add_argument("--full", action="store_true", help="use the sizes that the limits apply to")
     parser.add_argument("--check", action="store_true", help="like --full, and exit with 1 if a limit is missed")
+    parser.add_argument("--output", type=Path, metavar="FILE", help="also write the measurements to FILE, as JSON")
     arguments = parser.parse_args()
     if unknown_names := sorted(set(arguments.names) - set(available_names)):
         parser.error(f"unknown benchmark {', '.join(unknown_names)}; choose from {', '.join(available_names)}")
@@ -105,6 +106,9 @@ def main() -> int:
         else:
             failed_names.append(name)
     print_summary(measurements)
+    if arguments.output:
+        arguments.output.parent.mkdir(parents=True, exist_ok=True)
+        arguments.output.write_bytes(msgspec.json.encode(measurements))
     if failed_names:
         print(f"failed to run: {', '.join(failed_names)}", file=sys.stderr)
         return 1

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.bench_overrides import choose_assignments
-from benchmarks.measurement import Measurement, Summary, main, require
+from benchmarks.measurement import ChartPoint, Measurement, Summary, main, require
 from benchmarks.processes import Usage, measure_command
 from benchmarks.simulation import run_simulator
 from benchmarks.trees import ENVIRONMENT_ID, choose_roles, format_fqdn, write_environment
@@ -44,9 +44,10 @@ OVERRIDDEN_FILES_PER_NODE = 2
 """The rules change ``astute.yaml`` and ``globals.yaml``."""
 
 LATENCIES = {"read": 0.16, "replace-begin": 0.12, "uploadfile": 0.02, "replace-end": 0.17}
-"""The seconds that each call takes on a real MCollective daemon; see docs/reference/tested.md.
+"""The seconds that each call takes on a real MCollective daemon, without network latency.
 
-Each node gets one large and one small file, so the calls of a write have the mean of the times for these sizes.
+They are the medians of 20 calls with a 9 KB and a 2.2 MB file, on Ruby 3.1 and a busy two-core machine. Each node gets
+one large and one small file, so the calls of a write have the mean of the times for these sizes.
 """
 
 READ_AND_COMPRESS = """\
@@ -63,18 +64,21 @@ class Limits(NamedTuple):
     ``clock`` is a stage's clock time as a multiple of its CPU time. A figure without a limit is only reported.
     """
 
-    added_node: float
-    find: float
+    added_node: float | None = None
+    find: float | None = None
     first_stage: float | None = None
     idle_stage: float | None = None
     clock: float | None = None
     sent_mb: float | None = None
+    growth_kb: float | None = None
     peak_mb: float = 250
 
 
 LIMITS_BY_NODE_COUNT = {
-    200: Limits(added_node=45, find=7),
-    1000: Limits(added_node=9.5, find=3, first_stage=12, idle_stage=1.6, clock=1.5, sent_mb=420),
+    10: Limits(),
+    200: Limits(added_node=45, find=7, growth_kb=20),
+    500: Limits(),
+    1000: Limits(added_node=9.5, find=3, first_stage=12, idle_stage=1.6, clock=1.5, sent_mb=420, growth_kb=20),
 }
 
 
@@ -131,10 +135,10 @@ class Master:
 
 
 def measure(full: bool) -> Iterator[Measurement]:
-    """Add a node to clouds of 200 and 1000 nodes, or in a quick run to one of 10."""
+    """Add a node to clouds of 10 to 1000 nodes, or in a quick run only to the smallest."""
     require(laboratory.find_missing_prerequisite())
     logging.getLogger("werkzeug").setLevel(logging.WARNING)  # The fake Nailgun would log every request.
-    for node_count, limits in LIMITS_BY_NODE_COUNT.items() if full else [(10, LIMITS_BY_NODE_COUNT[200])]:
+    for node_count, limits in LIMITS_BY_NODE_COUNT.items() if full else [(10, Limits())]:
         with tempfile.TemporaryDirectory() as directory, laboratory.run_laboratory([]) as lab:
             nodes_dir, state_dir = Path(directory, "trees"), Path(directory, "state")
             with _start_deployment(lab, nodes_dir, state_dir, node_count) as master:
@@ -170,7 +174,7 @@ def _measure_first_stage(master: Master, nodes_dir: Path, limits: Limits) -> Ite
     baseline = _measure_baseline(nodes_dir)
     stage = master.run_stage("main", has_changes=True)
     yield _compare_cpu(f"first stage of {master.node_count} nodes", stage.process, baseline, limits.first_stage)
-    yield from _report_resources(stage, limits)
+    yield from _report_resources(stage, limits, ChartPoint("first upload", master.node_count))
 
 
 def _measure_added_node(master: Master, nodes_dir: Path, limits: Limits) -> Iterator[Measurement]:
@@ -183,12 +187,12 @@ def _measure_added_node(master: Master, nodes_dir: Path, limits: Limits) -> Iter
     master.check_overrides()
     name = f"stage after adding a node to {old_node_count}"
     yield _compare_cpu(name, stage.process, baseline, limits.added_node, Summary.SCALE_OUT)
-    yield from _report_resources(stage, limits)
-    yield Measurement("  growth of the state per node", added_kb / old_node_count, "KB", maximum=20)
+    yield from _report_resources(stage, limits, ChartPoint("after adding a node", old_node_count))
+    yield Measurement("  growth of the state per node", added_kb / old_node_count, "KB", maximum=limits.growth_kb)
 
     idle_stage = master.run_stage("post", has_changes=False)
     yield _compare_cpu("next stage, with nothing to do", idle_stage.process, baseline, limits.idle_stage)
-    yield from _report_resources(idle_stage, limits)
+    yield from _report_resources(idle_stage, limits, ChartPoint("last stage, without changes", old_node_count))
     yield _compare_cpu("find", master.run("find", "*_password"), baseline, limits.find)
 
 
@@ -209,8 +213,9 @@ def _compare_cpu(
     )
 
 
-def _report_resources(stage: StageUsage, limits: Limits) -> Iterator[Measurement]:
+def _report_resources(stage: StageUsage, limits: Limits, point: ChartPoint) -> Iterator[Measurement]:
     """Yield the other figures of a stage that has just ended. Its clock time depends on the machine's load."""
+    yield Measurement("  clock time", stage.process.seconds, "s", point=point)
     _, five_minute_load, _ = os.getloadavg()
     clock_ratio = stage.process.seconds / stage.process.cpu_seconds
     yield Measurement(

@@ -34,6 +34,13 @@ class Summary(Enum):
     BUS_MEMORY = "memory of a read over MCollective"
 
 
+class ChartPoint(msgspec.Struct, frozen=True):
+    """The place of a stage's time in the chart that ``benchmarks/chart.py`` draws."""
+
+    series: str
+    node_count: int
+
+
 class Measurement(msgspec.Struct, frozen=True):
     """A number in ``unit``, which is empty for a count. Without ``maximum`` and ``minimum`` it is only informative."""
 
@@ -44,6 +51,7 @@ class Measurement(msgspec.Struct, frozen=True):
     minimum: float | None = None
     detail: str = ""
     summary: Summary | None = None
+    point: ChartPoint | None = None
 
     @property
     def is_within_limit(self) -> bool:

@@ -9,17 +9,19 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks import chart
 from benchmarks.__main__ import list_benchmarks, run_benchmark
 from benchmarks.measurement import Measurement, Summary
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE_BENCHMARK = """
-from benchmarks.measurement import Measurement, Summary, main
+from benchmarks.measurement import ChartPoint, Measurement, Summary, main
 
 def measure(full):
     print("unrelated output")
     yield Measurement("ratio", 2.0, maximum=1.5, detail="2 s and 1 s", summary=Summary.FIRST_SYNC)
     yield Measurement("peak", 12.5, "MB")
+    yield Measurement("time", 31.5, "s", point=ChartPoint("first upload", 200))
 
 main(measure)
 """
@@ -66,6 +68,14 @@ def test_failing_benchmark_exits_with_1_and_does_not_stop_the_others(project: Pa
     assert process.returncode == 1
     assert "broken" in process.stderr
     assert "ratio" in process.stdout
+
+
+@pytest.mark.slow
+def test_chart_is_drawn_from_the_output_file(project: Path) -> None:
+    assert run_bench(project, "--output", "build/bench.json").returncode == 0
+    script = chart.build_script(chart.read_series(project / "build/bench.json"))
+    assert 'title "first upload"' in script
+    assert "\n200 31.5\ne\n" in script
 
 
 def test_unknown_benchmark_is_a_usage_error(project: Path) -> None:
