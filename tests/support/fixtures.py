@@ -14,10 +14,16 @@ _MAX_LINK_BYTES = 200
 
 
 def find_data_directory() -> Path | None:
-    """Return the directory that holds ``clusters/`` and ``nailgun/``, or None if this machine has none."""
-    configured_path = os.environ.get(DATA_VARIABLE)
-    directory = Path(configured_path) if configured_path else ROOT.parent / "shared/data"
-    return directory.absolute() if (directory / "clusters").is_dir() else None
+    """Return the directory that ``CONFIGDB_SYNC_FIXTURES`` names, or None if the variable is not set.
+
+    Raises ``FileNotFoundError`` for a wrong path, which would otherwise silently skip the tests that need the data.
+    """
+    if not (configured_path := os.environ.get(DATA_VARIABLE)):
+        return None
+    directory = ROOT / configured_path
+    if not (directory / "clusters").is_dir():
+        raise FileNotFoundError(f"{DATA_VARIABLE} is {configured_path}, which has no clusters/; correct or unset it")
+    return directory
 
 
 def require_data() -> Path:

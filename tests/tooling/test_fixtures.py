@@ -48,3 +48,15 @@ def test_copied_environment_is_complete_and_writable(
         assert path.parent.stat().st_mode & stat.S_IWUSR
     source = fixtures.require_data() / f"clusters/env-{number}"
     assert sum(1 for _ in copy.rglob("*")) == sum(1 for _ in source.rglob("*"))
+
+
+def test_only_the_variable_selects_the_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "shared/data/clusters").mkdir(parents=True)
+    monkeypatch.setattr(fixtures, "ROOT", tmp_path / "project")
+    monkeypatch.delenv(fixtures.DATA_VARIABLE, raising=False)
+    assert fixtures.find_data_directory() is None
+    monkeypatch.setenv(fixtures.DATA_VARIABLE, str(tmp_path / "shared/data"))
+    assert fixtures.find_data_directory() == tmp_path / "shared/data"
+    monkeypatch.setenv(fixtures.DATA_VARIABLE, str(tmp_path / "shared"))
+    with pytest.raises(FileNotFoundError, match="correct or unset it"):
+        fixtures.find_data_directory()
