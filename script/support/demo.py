@@ -1,8 +1,9 @@
-"""Show an override, its rollout plan, a tenant and its status, on a temporary copy of some node directories."""
+"""Show a sync, an override, a tenant and its status, on a temporary copy of some node directories."""
 
 from __future__ import annotations
 
 import argparse
+import difflib
 import json
 import os
 import re
@@ -25,9 +26,8 @@ from rich.console import Console
 from rich.text import Text
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.hiera import hierarchy
-from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.basics.hiera.data_sources import map_data_sources_to_files
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.core.inventory.nodes import Node
@@ -39,30 +39,17 @@ ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "examples/small-cloud"
 EXAMPLE_MANIFESTS = ROOT / "examples/modules"
 NODES = "nodes"
-HIERA_YAML = "hiera.yaml"
 WIDTH = 96
 TENANT = "blue"
 HTTP_TIMEOUT_SECONDS = 120
-PORT_KEY, TRANSPORT_KEY = "syslog.syslog_port", "syslog.syslog_transport"
-TRANSPORT_VALUE = re.compile(rb"""(syslog_transport: ['"]?)(tcp|udp)""")
-
-# Fuel's files contain YAML aliases. Ruby on Fuel's nodes accepts them, but Ruby 3.1 and later require `aliases: true`.
-ALIASES_FILE = "yaml_aliases.rb"
-ALIASES_SOURCE = """\
-require 'date'
-require 'yaml'
-
-if Psych::VERSION.to_i >= 4
-  def YAML.load(text, **options)
-    safe_load(text, aliases: true, permitted_classes: [Symbol, Date, Time], **options)
-  end
-end
-"""
+IDENTITY_KEYS = {"uid", "deployment_id", "fqdn", "hostname", "role"}
+"""Keys that the demo must not override, because they identify a node."""
+WORD = re.compile(r"[\w.-]+")
 
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
-Puppet's tasks read them. configdb-sync stores these settings in ConfigDB, lets you override them, and has Fuel redeploy
-the affected nodes. This demo does not need Fuel: it works on a copy of {source}.
+Puppet reads them. In every deployment, this plugin's task runs `configdb-sync sync`, which uploads the files to
+ConfigDB and writes them back with your overrides. This demo does not need Fuel: it works on a copy of {source}.
 """
 CONCLUSION = """
 Next, run `script/lab` as root. It starts a small cloud with a real RabbitMQ and MCollective, in which you can run
@@ -118,7 +105,7 @@ class Session:
     def print_output(self, text: str) -> None:
         self._console.out(text)
 
-    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0, **variables: str) -> None:
+    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0) -> None:
         """Print a command and its output. With ``summary_only``, print only the first line of the output.
 
         Raises ``DemoError`` unless the command exits with ``exit_code``.
@@ -127,7 +114,7 @@ class Session:
         process = subprocess.run(
             arguments,
             cwd=self._directory,
-            env={**self.environ, **variables},
+            env=self.environ,
             check=False,
             stdout=subprocess.PIPE if summary_only else None,
             text=True,
@@ -223,7 +210,7 @@ def copy_nodes(source: Path, destination: Path) -> list[str]:
         raise DemoError(f"{source} is not a directory")
     directories = sorted(path for path in source.glob("node-*") if (path / "etc/hiera").is_dir())
     if not directories:
-        raise DemoError(f"{source} contains no node-<id>/etc/hiera")
+        raise DemoError(f"{source} contains no node-<id>/etc/hiera; see docs/reference/data-sources.md")
     for directory in directories:
         shutil.copytree(directory, destination / directory.name, symlinks=True)
     for path in [destination, *destination.rglob("*")]:
@@ -253,50 +240,45 @@ def read_node_facts(node: NodeSnapshot) -> NodeFacts:
         raise DemoError(f"node {node.node_id}: {error}") from error
 
 
-def show_values(session: Session, node_id: str, *keys: str) -> None:
-    """Show the values that Puppet reads on a node, with Hiera itself if it is installed."""
-    if not shutil.which("hiera", path=session.environ["PATH"]):
-        for key in keys:
-            session.run_command("configdb-sync", "lookup", key, "--node", node_id)
-        return
-    node = read_node(session, node_id)
-    facts = read_node_facts(node)
-    prepare_hiera(session.nodes.parent, node, facts)
-    scope = [f"::fqdn={facts.fqdn}"] if facts.fqdn else []
-    for key in keys:
-        session.run_command("hiera", "--config", HIERA_YAML, key, *scope, RUBYOPT=f"-r./{ALIASES_FILE}")
+def choose_override(facts: NodeFacts) -> tuple[str, Json]:
+    """Return a top-level key of a node's base files that is safe to print, and a different value for it.
+
+    Fuel's ``debug`` is preferred. It is also the result if the files have no suitable key, and is then a new key.
+    """
+    for key in sorted(facts.scope, key=lambda name: (name != "debug", name)):
+        value = facts.scope[key]
+        if key in IDENTITY_KEYS or not key.isidentifier() or is_secret_path((key,)):
+            continue
+        if isinstance(value, bool):
+            return key, not value
+        if isinstance(value, int):
+            return key, value + 1
+        if isinstance(value, str) and WORD.fullmatch(value):
+            return key, f"{value}-demo"
+    return "demo_debug" if "debug" in facts.scope else "debug", True
 
 
-def switch_syslog_transport(session: Session, original_files: Mapping[str, bytes]) -> None:
-    """Simulate switching the syslog transport in the Fuel UI, after which Fuel rewrites the files without overrides."""
+def show_changed_lines(session: Session, key: str, old_files: Mapping[str, bytes]) -> None:
+    """Print the lines of a key that differ from ``old_files``. Raises ``DemoError`` if there are none."""
+    # Other lines are omitted, because they may contain secrets.
+    key_line = re.compile(rf"""[-+] *["']?{key}["']?: ["']?{WORD.pattern}["']?,? *(?:#.*)?""")
+    report = []
+    for name, content in read_files(session.nodes).items():
+        old_lines, new_lines = (
+            text.decode(errors="replace").splitlines() for text in (old_files.get(name, b""), content)
+        )
+        if changes := list(filter(key_line.fullmatch, difflib.unified_diff(old_lines, new_lines, n=0, lineterm=""))):
+            report += [f"{NODES}/{name}", *(f"  {line[0]} {line[1:].partition('#')[0].strip()}" for line in changes)]
+    if not report:
+        raise DemoError(f"the sync did not write {key} to any file")
+    session.print_output("\n".join(report))
+
+
+def restore_files(session: Session, original_files: Mapping[str, bytes]) -> None:
+    """Simulate a deployment, in which Fuel rewrites the files without the overrides."""
     for name, content in original_files.items():
         if not (session.nodes / name).is_symlink():
-            (session.nodes / name).write_bytes(
-                TRANSPORT_VALUE.sub(lambda match: match[1] + (b"udp" if match[2] == b"tcp" else b"tcp"), content)
-            )
-
-
-def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
-    """Write a node's files and a ``hiera.yaml`` to ``directory``, so that Hiera can run locally.
-
-    If the node has no ``hiera.yaml``, Fuel's default hierarchy is used.
-    """
-    # Hiera gets plain copies. It would follow an absolute link to this machine's /etc, and would not recognize a link
-    # that a copy tool has turned into a text file.
-    datadir = directory / "hiera"
-    for path, file in node.files.items():
-        (datadir / path).parent.mkdir(parents=True, exist_ok=True)
-        (datadir / path).write_bytes(file.content)
-    if node.hiera_yaml is None:
-        paths = map_data_sources_to_files(
-            DEFAULT_DATA_SOURCES[detect_layout(node.files)], facts.scope, node.files
-        ).sources.values()
-        levels = tuple(path.removesuffix(".yaml") for path in paths)
-    else:
-        levels = hierarchy.parse(node.hiera_yaml).levels
-    config = f":backends: [yaml]\n:hierarchy: {json.dumps(levels)}\n:yaml:\n  :datadir: {json.dumps(str(datadir))}\n"
-    (directory / HIERA_YAML).write_text(config, encoding="utf-8")
-    (directory / ALIASES_FILE).write_text(ALIASES_SOURCE, encoding="utf-8")
+            (session.nodes / name).write_bytes(content)
 
 
 @contextmanager
@@ -362,45 +344,45 @@ def run_demo(session: Session, source: Path) -> None:
     facts_by_id = {
         node_id: read_node_facts(read_node(session, node_id)) for node_id in copy_nodes(source, session.nodes)
     }
-    roles_by_id = {node_id: Node.from_facts(facts, ()).roles for node_id, facts in facts_by_id.items()}
-    node_id = min(roles_by_id, key=lambda candidate: "compute" not in roles_by_id[candidate])
-    role = "compute" if "compute" in roles_by_id[node_id] else next(iter(roles_by_id[node_id]), "compute")
+    # A compute node is preferred, because its rollout plan is the simplest.
+    node_id = min(
+        facts_by_id, key=lambda candidate: not Node.from_facts(facts_by_id[candidate], ()).has_role("compute")
+    )
+    facts = facts_by_id[node_id]
+    key, value = choose_override(facts)
     original_files = read_files(session.nodes)
     session.print_paragraph(INTRODUCTION.format(source=source.relative_to(ROOT) if source == EXAMPLE else source))
 
     session.print_heading("1. Upload the nodes' settings")
-    environment = str(facts_by_id[node_id].environment)
+    environment = str(facts.environment)
     session.run_command("configdb-sync", "sync", "--env", environment, "--from", NODES, summary_only=True)
 
-    session.print_heading(f"2. Override two keys on the {role} nodes for eight hours")
-    assignments = ("debug=true", f"{PORT_KEY}=1514")
-    session.run_command("configdb-sync", "override", "set", *assignments, "--role", role, "--for", "8h")
+    session.print_heading(f"2. Override a key on node {node_id}, and write it to the node's files")
+    assignment = f"{key}={value if isinstance(value, str) else json.dumps(value)}"
+    new_key_flags = () if key in facts.scope else ("--new-key",)
+    session.run_command("configdb-sync", "override", "set", assignment, "--node", node_id, *new_key_flags)
+    session.run_command("configdb-sync", "sync", summary_only=True)
+    show_changed_lines(session, key, original_files)
 
-    session.print_heading("3. Plan the rollout")
+    session.print_heading("3. Keep the override through a deployment")
+    session.print_paragraph("Fuel rewrites the files without the override. The next sync writes it again:")
+    restore_files(session, original_files)
+    session.run_command("configdb-sync", "sync", summary_only=True)
+    session.run_command("configdb-sync", "lookup", key, "--node", node_id)
+
+    session.print_heading("4. Plan a rollout")
     session.print_paragraph(
-        "Fuel would not notice the change. On a master, `deploy` redeploys the affected nodes completely, in batches,"
+        "The services still run with the old value. On a master, `deploy` redeploys the affected nodes in batches,"
         " and checks after each batch that their services still run:"
     )
     session.run_command("configdb-sync", "deploy", "--dry-run")
 
-    session.print_heading(f"4. Write the files, and read them as Puppet does on node {node_id}")
+    session.print_heading("5. Remove the override")
+    session.run_command("configdb-sync", "override", "unset", key, "--node", node_id, summary_only=True)
     session.run_command("configdb-sync", "sync", summary_only=True)
-    show_values(session, node_id, "debug", TRANSPORT_KEY)
-    session.print_paragraph(
-        f"Someone switches {TRANSPORT_KEY} in the Fuel UI, and Fuel rewrites the files without the overrides."
-        " After the next sync, the files contain both Fuel's change and our override:"
-    )
-    switch_syslog_transport(session, original_files)
-    fuel_files = read_files(session.nodes)
-    session.run_command("configdb-sync", "sync", summary_only=True)
-    show_values(session, node_id, PORT_KEY, TRANSPORT_KEY)
-
-    session.print_heading("5. Remove the overrides early")
-    session.run_command("configdb-sync", "override", "unset", "debug", PORT_KEY, "--role", role, summary_only=True)
-    session.run_command("configdb-sync", "sync", summary_only=True)
-    if changed_names := {name for name, _ in read_files(session.nodes).items() ^ fuel_files.items()}:
+    if changed_names := {name for name, _ in read_files(session.nodes).items() ^ original_files.items()}:
         raise DemoError(f"these files differ from what Fuel wrote: {', '.join(sorted(changed_names))}")
-    session.print_paragraph("All files are byte for byte as Fuel last wrote them.")
+    session.print_paragraph("All files are byte for byte as Fuel wrote them.")
 
     show_tenant(session, node_id, environment)
 

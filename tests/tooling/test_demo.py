@@ -15,12 +15,11 @@ import demo
 import pytest
 from rich.console import Console
 
-from tests.hiera_backend.backend import require_programs
 from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_SECONDS = 600
-MAX_LINES = 108
+MAX_LINES = 100
 
 
 def run_demo(*arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -53,8 +52,7 @@ def list_demo_processes(temp_dir: Path) -> list[str]:
 
 
 def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) -> str:
-    """Run the demo, compare what it claims with Hiera's output, and return what it printed."""
-    require_programs("ruby", "hiera")
+    """Run the demo, check that it shows every step and leaves nothing behind, and return what it printed."""
     temp_dir.mkdir()
     original_files = read_tree(source)
     result = run_demo(source, *options, TMPDIR=str(temp_dir))
@@ -66,22 +64,20 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     def find_lines(pattern: str) -> list[str]:
         return re.findall(f"^{pattern}$", result.stdout, flags=re.MULTILINE)
 
-    def find_values(key: str) -> list[str]:
-        return find_lines(rf"\$ hiera --config hiera.yaml {key}.*\n(.*)")
-
     node_count = len(list(source.glob("node-*")))
-    first, *later = find_lines(rf"Synced environment .*: {node_count} nodes, .* (\d+) files? written in .*")
+    first, *later = find_lines(rf"Synced environment .*: {node_count} nodes?, .* (\d+) files? written in .*")
     assert first == "0"
     assert later[:3] == [later[0]] * 3 != ["0"] * 3
     assert later[3:] == ["1"]
     assert find_lines(r"status: (\w+).*") == ["ACTIVE", "BUILD", "ERROR", "ACTIVE"]
     assert find_lines(r"status: ERROR; .*file \w+\.yaml: line .*")
-    assert find_lines(r'{"debug": \w+.*} and \d+ more keys')
-    assert find_values("debug") == ["true"]
-    assert find_values("syslog.syslog_port") == ["1514"]
-    assert sorted(find_values("syslog.syslog_transport")) == ["tcp", "udp"]
+    assert find_lines(r"{.*} and \d+ more keys")
+    (assignment,) = find_lines(r"\$ configdb-sync override set (\S+) --node .*")
+    key, value = assignment.split("=")
+    assert find_lines(rf"nodes/node-.*\.yaml\n(?:  - {key}: .*\n)?  \+ {key}: ['\"]?{value}['\"]?")
+    assert find_lines(rf'\$ configdb-sync lookup {key} .*\n"?{value}"?')
     assert find_lines(r"  1\. redeploy nodes? .*")
-    assert "byte for byte as Fuel last wrote them" in result.stdout
+    assert "byte for byte as Fuel wrote them" in result.stdout
     return result.stdout
 
 
@@ -99,33 +95,57 @@ def test_demo_works_on_real_environments(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_demo_resolves_absolute_links_and_uses_the_hierarchy_of_the_node(tmp_path: Path) -> None:
+def test_demo_resolves_absolute_links(tmp_path: Path) -> None:
     """U24: links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
     for link in list(source.glob("node-*/etc/hiera/astute.yaml")):
         link.unlink()
         link.symlink_to("/etc/astute.yaml")
     (source / "node-2/etc/hiera/plugins").mkdir()
-    (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("syslog: {syslog_transport: x}\n", encoding="utf-8")
+    (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("debug: false\n", encoding="utf-8")
     output = assert_demo_is_accurate(source, tmp_path / "scratch", "--manifests", ROOT / "examples/modules")
     assert "may be read by" in output
 
 
 @pytest.mark.slow
-def test_demo_plans_without_manifests(tmp_path: Path) -> None:
-    source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
-    assert "may be read by" not in assert_demo_is_accurate(source, tmp_path / "scratch")
+@pytest.mark.parametrize(
+    ("files", "assignment"),
+    [
+        pytest.param({"astute": "uid: 5\ndeployment_id: 2\n"}, "debug=true", id="smallest"),
+        pytest.param(
+            {"astute": "uid: 5\ndeployment_id: 2\nroles: [web]\nadmin_password: CANARY\nntp: pool\n", "site": "a: 1\n"},
+            "ntp=pool-demo",
+            id="other-keys",
+        ),
+        pytest.param(
+            {"node": '{"uid": "5", "db_password": "CANARY", "workers": 4}\n', "cluster": "deployment_id: 2\n"},
+            "workers=5",
+            id="fuel-10-as-json",
+        ),
+        pytest.param({"astute": "uid: 5\ndeployment_id: 2\ndebug: true # on\n"}, "debug=false", id="already-on"),
+    ],
+)
+@pytest.mark.sample("smallest", "fuel-10-as-json")
+def test_demo_chooses_a_node_and_a_key_from_the_tree(tmp_path: Path, files: dict[str, str], assignment: str) -> None:
+    """F11: the demo needs no particular role, key or manifests."""
+    hiera_dir = tmp_path / "cloud/node-5/etc/hiera"
+    hiera_dir.mkdir(parents=True)
+    for name, text in files.items():
+        (hiera_dir / f"{name}.yaml").write_text(text, encoding="utf-8")
+    output = assert_demo_is_accurate(tmp_path / "cloud", tmp_path / "scratch")
+    assert f"override set {assignment} --node 5" in output
+    assert "CANARY" not in output
+    assert "may be read by" not in output
 
 
 @pytest.mark.slow
-def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
-    """F11: the demo also needs no curl, bypasses a proxy, and prints no token."""
+def test_demo_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
+    """F11: the demo needs no other program, bypasses a proxy, and prints no token."""
     proxy = {"http_proxy": "http://127.0.0.1:9", "no_proxy": "", "NO_PROXY": ""}
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **proxy)
     assert process.returncode == 0, process.stdout + process.stderr
     assert "may be read by globals, logging, top-role-compute" in process.stdout
     assert "Rollout plan" in process.stdout
-    # A lookup takes as many lines with Hiera as without it.
     assert process.stdout.count("\n") <= MAX_LINES
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
