@@ -220,6 +220,8 @@ class Workspace:
         reason = "all were deleted in Fuel" if self.list_environment_ids() else "no environment has been synced yet"
         if candidate_ids := file_ids or environment_ids:
             reason = f"there are several: {', '.join(map(str, candidate_ids))}"
+        elif source is not None and Path(source).is_dir():
+            reason = "no node has an etc/hiera/astute.yaml with the keys uid and deployment_id"
         raise SettingsError(
             f"no environment was given, and {reason}",
             hint="give `env`, or set CONFIGDB_SYNC_ENV",

@@ -33,7 +33,7 @@ from configdb_sync.fuel.nodes.tree_reading import open_regular_file, read_tree
 from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, parse_writable_setting
 
 _NODE_PREFIX = "node-"
-_LAYOUT_HINT = "expected a directory that contains node-<id>/etc/hiera"
+_LAYOUT_HINT = "expected node-<id>/etc/hiera/astute.yaml, with at least the keys uid and deployment_id"
 
 
 class DirectoryNodes:

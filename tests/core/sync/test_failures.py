@@ -385,6 +385,7 @@ def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
     code, text = sync(cli, nodes_dir)
     assert code == ExitCode.OK
     assert "not a data source, ignored: extra.yaml" in text
+    assert "to the data_sources setting" in " ".join(text.split())
     assert sync(cli, nodes_dir, "--data-sources", "extra").code == ExitCode.OK
     assert get_effective(cli, "extra", "1") == {"a": 1}
 

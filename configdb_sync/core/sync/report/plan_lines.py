@@ -58,7 +58,10 @@ def collect_notes(plan: NodePlan) -> list[str]:
     """Return a node's notes, plus a note that lists any files that are not declared as data sources."""
     notes = list(plan.notes)
     if plan.undeclared_files:
-        notes.append(f"not a data source, ignored: {', '.join(plan.undeclared_files)}")
+        notes.append(
+            f"not a data source, ignored: {', '.join(plan.undeclared_files)}"
+            " (to upload a file, add its path without .yaml to the data_sources setting)"
+        )
     return notes
 
 
