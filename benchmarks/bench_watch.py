@@ -35,7 +35,7 @@ PATHS = ("/etc/nova/nova.conf", "/etc/nova/nova-compute.conf")
 NOVA_CONF = ServiceFile(
     own=OptionSource(PATHS[0], {f"DEFAULT/{name}": ("1",) for name in OPTION_NAMES}),
     others=(OptionSource(PATHS[1]),),
-    readers=(Daemon("nova-compute", "nova-compute", PATHS),),
+    daemons=(Daemon("nova-compute", "nova-compute", PATHS),),
 )
 
 

@@ -20,7 +20,7 @@ from configdb_sync.api.wiring.tenant_setting import reject_other_tenant
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.layers import PuppetCaller
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
+from configdb_sync.core.inventory.selection import Names, list_names, parse_names, parse_selection
 from configdb_sync.core.queries.results import Comparison, LookupResult, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.queries.stored_keys import StoredKey
@@ -357,7 +357,7 @@ class Environment:
             self._get_source_or_last_used(),
             lambda node_ids: self.sync(node=node_ids),
             safeguards=rollout.Safeguards(
-                allowed_stops=parse_names(allow_stop, "allow_stop"),
+                allowed_stops=list_names(allow_stop),
                 allow_degraded=allow_degraded,
                 allow_agent_restart=allow_agent_restart,
                 allow_saved_changes=allow_saved_changes,

@@ -25,7 +25,7 @@ from configdb_sync.cli.help import command, replace_parameter_names_in_error
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
     selection_options,
-    split_names,
+    split_list,
     with_environment,
     yes_option,
 )
@@ -387,7 +387,7 @@ class _SignalHandler:
     "--together",
     multiple=True,
     metavar="ROLES",
-    callback=split_names,
+    callback=split_list,
     help="Deploy all nodes of a clustered role, such as controller, in one batch.",
 )
 @click.option("--check", metavar="COMMAND", help="Run COMMAND after each batch, and stop if it fails.")
@@ -396,7 +396,7 @@ class _SignalHandler:
 @click.option("--allow-agent-restart", is_flag=True, help="Allow L3/DHCP agent restarts, which drop traffic.")
 @click.option("--allow-saved-changes", is_flag=True, help="Allow pending Fuel UI changes to be deployed too.")
 @click.option(
-    "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are expected to stop."
+    "--allow-stop", multiple=True, metavar="LIST", callback=split_list, help="Services that are expected to stop."
 )
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
 @click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not supported on Fuel 9.0.")
@@ -410,13 +410,13 @@ def deploy(
     redeploy: bool,
     retry: bool,
     batch: str,
-    together: tuple[str, ...] | None,
+    together: tuple[str, ...],
     check: str | None,
     health_timeout: str | None,
     allow_degraded: bool,
     allow_agent_restart: bool,
     allow_saved_changes: bool,
-    allow_stop: tuple[str, ...] | None,
+    allow_stop: tuple[str, ...],
     dry_run: bool,
     noop: bool,
     yes: bool,

@@ -379,14 +379,16 @@ def selection_options(function: F) -> F:
     return function
 
 
-def split_names(
-    _context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
-) -> tuple[str, ...] | None:
-    """Split an option's values into names, or return None if the option was not given.
+def split_list(_context: click.Context, _option: click.Parameter, option_values: tuple[str, ...]) -> tuple[str, ...]:
+    """Split an option's comma-separated values. For example, ``--node 1,2 --node 3`` produces ``("1", "2", "3")``."""
+    return tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
 
-    For example, ``--node 1,2 --node 3`` produces ``("1", "2", "3")``.
-    """
-    names = tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
+
+def split_names(
+    context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
+) -> tuple[str, ...] | None:
+    """Split the values of ``--node`` or ``--role``, or return None if the option was not given."""
+    names = split_list(context, option, option_values)
     if option_values and not names:
         # An empty shell variable must never select all nodes.
         raise SettingsError(f"{option.opts[0]} does not specify a {option.name}", hint="pass at least one name")

@@ -40,7 +40,7 @@ from configdb_sync.core.deploy.target import RolloutSelection
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
-from configdb_sync.core.inventory.selection import Names, Selection, parse_names
+from configdb_sync.core.inventory.selection import Names, Selection, list_names
 from configdb_sync.core.overrides.attempts import AttemptEditor
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
@@ -96,7 +96,7 @@ def parse_options(*, batch: int | str, noop: bool, together: Names | None, redep
         raise SettingsError(
             "`retry` cannot be combined with `noop`, which does not check the services", hint="give only one of them"
         )
-    clusters = parse_clusters(parse_names(together, "together"))
+    clusters = parse_clusters(list_names(together))
     return PlanOptions(BatchSize.parse(batch), noop, clusters, redeploy, retry)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple, TypeAlias
+from typing import Literal, NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.errors import SettingsError
@@ -12,21 +12,27 @@ Names: TypeAlias = str | int | Iterable[str | int]
 """One or more roles or nodes. A node is specified by ID, ``node-<ID>``, FQDN, host name or its name in the Fuel UI."""
 
 
-def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
-    """Return the names without duplicates, or an empty tuple if ``names`` is None.
-
-    ``kind`` is ``node``, ``role`` or ``task``, and is used in error messages. Raises ``SettingsError`` for an invalid
-    name. An empty list is also rejected, so that it cannot accidentally select all nodes.
-    """
+def list_names(names: Names | None) -> tuple[str, ...]:
+    """Return the names without duplicates. None and an empty list both give an empty tuple."""
     if names is None:
         return ()
-    distinct_names = tuple(dict.fromkeys(map(str, [names] if isinstance(names, (str, int)) else names)))
-    if not distinct_names:
+    return tuple(dict.fromkeys(map(str, [names] if isinstance(names, (str, int)) else names)))
+
+
+def parse_names(names: Names | None, kind: Literal["node", "role"]) -> tuple[str, ...]:
+    """Return the names of nodes or roles without duplicates, or an empty tuple if ``names`` is None.
+
+    Raises ``SettingsError`` for an invalid name. An empty list is also rejected, so that it cannot accidentally select
+    all nodes.
+    """
+    distinct_names = list_names(names)
+    if names is not None and not distinct_names:
         raise SettingsError(f"the list of {kind}s is empty", hint=f"name at least one {kind}")
     for name in distinct_names:
         if not name.strip() or not name.isprintable():
-            hint = "see `configdb-sync deploy --dry-run`" if kind == "task" else "see `configdb-sync node list`"
-            raise SettingsError(f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint=hint)
+            raise SettingsError(
+                f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint="see `configdb-sync node list`"
+            )
     return distinct_names
 
 

@@ -271,6 +271,14 @@ class TestProbe:
             fuel.env.deploy(check=" ")
 
 
+def test_empty_lists_of_clusters_and_stops_mean_none(fuel: FuelCloud) -> None:
+    """A script can pass a variable that may be empty. Unlike an empty selection of nodes, this risks nothing."""
+    fuel.env.overrides.set("workers", 5, node=2)
+    assert fuel.cloud.cli("deploy", "--dry-run", "--together", "", "--allow-stop", "").code == ExitCode.OK
+    fuel.deploy(together=[], allow_stop=[])
+    assert fuel.list_batches() == ["2"]
+
+
 class TestCause:
     def test_stop_is_named_once_after_the_service_that_is_down(self, fuel: FuelCloud) -> None:
         def stop(node_id: str) -> None:
