@@ -291,8 +291,7 @@ class Overrides:
             include_removed: Also return overrides that were removed or have expired, as ``RemovedOverride`` objects.
                 They disappear from the list once their removal has been synced and deployed.
             refresh: Update the states from Nailgun's task history first. If false, the stored states are used (U34).
-                The ``deployed`` state requires both the Puppet manifests, which show the tasks that read a key, and
-                Nailgun, which shows whether those tasks have run.
+                The ``deployed`` state requires Nailgun, which shows whether Fuel has deployed the nodes.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         if refresh:

@@ -17,7 +17,7 @@ import click
 
 from configdb_sync.basics.common.names import find_similar_names, sanitize_line
 from configdb_sync.basics.common.secret_patterns import is_secret_name, may_be_secret
-from configdb_sync.cli.help import DocumentedCommand, is_shared_option
+from configdb_sync.cli.help import DocumentedCommand, is_shared_option, list_options
 
 _SYNONYMS = {
     "": {
@@ -203,8 +203,7 @@ def hide_extra_arguments(message: str, arguments: Sequence[str]) -> str:
 def _describe_command(command: click.Command) -> list[str]:
     if isinstance(command, click.Group):
         return [f"The commands are: {', '.join(command.list_commands(click.Context(command)))}."]
-    options = dict.fromkeys(_get_options(command).values())
-    own_flags = [option.opts[0] for option in options if not is_shared_option(option)]
+    own_flags = [option.opts[0] for option in list_options(command) if not is_shared_option(option)]
     example = command.example.partition("\n")[0] if isinstance(command, DocumentedCommand) else ""
     lines = [f"For example: `{example}`."] if example else []
     return [*lines, f"Its options are: {', '.join(own_flags)}."] if own_flags else lines

@@ -57,6 +57,11 @@ def is_shared_option(parameter: click.Parameter) -> TypeGuard[GroupedOption]:
     return isinstance(parameter, GroupedOption) and parameter.heading not in _OWN_HEADINGS
 
 
+def list_options(command: click.Command) -> list[click.Option]:
+    """Return a command's options, except for the hidden ones that it accepts only for compatibility."""
+    return [option for option in command.params if isinstance(option, click.Option) and not option.hidden]
+
+
 def collect_shared_options(root: click.Group) -> dict[str, dict[str, click.Option]]:
     """Return the options that commands share, keyed by help heading and then by flag.
 
@@ -165,7 +170,7 @@ def add_options_to_suggestions(text: str) -> str:
 
     def append_options(match: re.Match[str]) -> str:
         words = match["arguments"].split()
-        accepted_flags = {flag for parameter in _find_command(context, words).params for flag in parameter.opts}
+        accepted_flags = {flag for option in list_options(_find_command(context, words)) for flag in option.opts}
         options = [
             f" {flag} {shlex.quote(value)}"
             for flag, value in values_by_flag.items()

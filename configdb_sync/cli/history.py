@@ -32,12 +32,13 @@ from configdb_sync.cli.options import (
     F,
     data_source_option,
     env_option,
+    ignored_options,
     level_option,
     reason_option,
     with_session,
 )
 from configdb_sync.cli.override_flags import (
-    RULE_SETTINGS,
+    WRITE_SETTINGS,
     with_sync,
 )
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
@@ -135,7 +136,8 @@ def show_entry(env_history: History, document: DocumentHistory | None, *, entry_
 
 
 @history.command("undo", example="configdb-sync history undo last --sync")
-@with_sync(*RULE_SETTINGS, min_id=0)
+@with_sync(*WRITE_SETTINGS, min_id=0)
+@ignored_options("manifests")
 @reason_option
 @click.argument("entry_id", metavar="ID")
 def undo(env: Environment, *, entry_id: str, reason: str | None, dry_run: bool, sync: bool) -> ExitCode:

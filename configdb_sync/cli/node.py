@@ -23,6 +23,7 @@ from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
     SYNC_SETTINGS,
+    ignored_options,
     reason_option,
     selection_options,
     show_secrets_option,
@@ -41,7 +42,7 @@ from configdb_sync.cli.output import (
     show_lines,
     show_masking_note,
 )
-from configdb_sync.cli.override_flags import RULE_SETTINGS, dry_run_option, with_sync
+from configdb_sync.cli.override_flags import WRITE_SETTINGS, dry_run_option, with_sync
 from configdb_sync.cli.override_output import (
     format_override_status,
     format_rule_change,
@@ -198,6 +199,7 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
 
 @node.command("restore", example="configdb-sync node restore 2")
 @with_environment(*SYNC_SETTINGS, source=True)
+@ignored_options("failure_policy", "page_url", "manifests")
 @_names_argument
 @selection_options
 @dry_run_option
@@ -225,7 +227,8 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
 
 
 @node.command("replace", example="configdb-sync node replace 2 7")
-@with_sync(*RULE_SETTINGS)
+@with_sync(*WRITE_SETTINGS)
+@ignored_options("manifests")
 @click.argument("old")
 @click.argument("new")
 @click.option("--new-node", is_flag=True, help="Allow NEW to be the ID of a node that has not been synced yet.")

@@ -21,8 +21,9 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
-    READER_SETTINGS,
+    NAILGUN_SETTINGS,
     check_bare_key,
+    ignored_options,
     read_secret,
     reason_option,
     selection_options,
@@ -264,7 +265,8 @@ def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync
 
 
 @override.command("list", example="configdb-sync override list --node 2")
-@with_environment(*READ_SETTINGS, *READER_SETTINGS, min_id=0)
+@with_environment(*READ_SETTINGS, *NAILGUN_SETTINGS, min_id=0)
+@ignored_options("manifests")
 @selection_options
 @click.option(
     "--expiring",

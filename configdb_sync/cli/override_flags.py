@@ -7,11 +7,12 @@ from typing import Any
 import click
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, READER_SETTINGS, F, with_environment
+from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, NAILGUN_SETTINGS, F, with_environment
 from configdb_sync.errors import SettingsError
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
-RULE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *READER_SETTINGS)
+WRITE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *NAILGUN_SETTINGS)
+RULE_SETTINGS = (*WRITE_SETTINGS, "manifests")
 SYNC_ONLY_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
 _sync_option = click.option("--sync", is_flag=True, help="Sync the affected nodes after making the change.")

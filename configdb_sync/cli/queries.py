@@ -19,7 +19,7 @@ from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
-    READER_SETTINGS,
+    NAILGUN_SETTINGS,
     check_bare_key,
     file_option,
     read_value_file,
@@ -110,7 +110,7 @@ _STORED_KEYS = Table(
 
 
 @command("lookup", example="configdb-sync lookup debug --env 1 --node 3 --explain")
-@with_environment(*QUERY_SETTINGS, *READER_SETTINGS)
+@with_environment(*QUERY_SETTINGS, *NAILGUN_SETTINGS, "manifests")
 @selection_options
 @click.argument("key", type=check_bare_key)
 @click.option(

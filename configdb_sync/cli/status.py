@@ -16,7 +16,14 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.cli.help import command
-from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
+from configdb_sync.cli.options import (
+    CONNECTION_SETTINGS,
+    NAILGUN_SETTINGS,
+    env_option,
+    file_option,
+    ignored_options,
+    with_session,
+)
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.operations.findings.model import (
@@ -75,7 +82,8 @@ _ENVIRONMENTS = Table(
 
 
 @command("status", example="configdb-sync status --env 1 --html status.html")
-@with_session(*CONNECTION_SETTINGS, *READER_SETTINGS, "levels")
+@with_session(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, "levels")
+@ignored_options("manifests")
 @env_option("Show only this environment.  [default: the env setting, or all environments]", required=False)
 @file_option(
     "--html", "html_file", text="Also write an HTML status page with nodes, runs and documents to FILE (mode 0600)."

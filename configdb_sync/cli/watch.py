@@ -25,7 +25,14 @@ from configdb_sync.cli.help import (
     replace_parameter_names,
     set_hint_environment,
 )
-from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
+from configdb_sync.cli.options import (
+    SYNC_SETTINGS,
+    env_option,
+    file_option,
+    ignored_options,
+    target_option,
+    with_session,
+)
 from configdb_sync.cli.output import (
     SHORT_RUN_ID_LENGTH,
     create_progress,
@@ -102,7 +109,8 @@ _FINDINGS = Table(
 
 
 @command("watch", example="configdb-sync watch --env 1 --from mcollective")
-@with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", "manifests", needs_state=False)
+@with_session(*SYNC_SETTINGS, "page_url", needs_state=False)
+@ignored_options("manifests")
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
     "An environment to check; may be repeated.  [default: the env setting, the environment in --from DIR, or all"

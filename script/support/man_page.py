@@ -14,6 +14,7 @@ from configdb_sync.cli.help import (
     DocumentedCommand,
     collect_shared_options,
     is_shared_option,
+    list_options,
 )
 from configdb_sync.cli.main import COMMANDS, cli
 from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
@@ -110,9 +111,7 @@ def _render_command(path: tuple[str, ...], command: click.Command) -> Iterator[s
     )
     for paragraph in (command.help or "").split("\n\n"):
         yield from (".PP", escape_troff(" ".join(paragraph.split())))
-    command_options = [
-        option for option in command.params if isinstance(option, click.Option) and not is_shared_option(option)
-    ]
+    command_options = [option for option in list_options(command) if not is_shared_option(option)]
     yield from _render_options(command, command_options)
     if isinstance(command, DocumentedCommand):
         yield from (".PP", "Example:", ".PP", ".nf", escape_troff(command.example), ".fi")
