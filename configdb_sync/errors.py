@@ -213,7 +213,11 @@ class FileChangedError(NodeFileError):
 
 
 class UnsafeError(ConfigDBSyncError):
-    """A change was withheld because it removes too many keys and has not been approved (F5, RUN-01)."""
+    """An operation was refused because it could damage the cloud (F5, RUN-01, U39).
+
+    For example, a sync would remove too many keys without approval, or a rollout would restart a member of a degraded
+    cluster. The hint names the approval or the argument that allows the operation, if there is one.
+    """
 
 
 class DecisionRequiredError(ConfigDBSyncError):

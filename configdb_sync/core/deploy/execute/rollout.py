@@ -63,7 +63,7 @@ class RolloutTarget(Protocol):
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         """Return the history entries that changed the given ``(node ID, key)`` pairs. Undoing them reverts the keys."""
 
-    def change_attempts(self, open_batch: AttemptRequest, /) -> BlockedChanges:
+    def change_attempts(self, request: AttemptRequest, /) -> BlockedChanges:
         """Update the stored record of blocked changes. See ``OverrideEditor.change_attempts``."""
 
     def refresh(self) -> None:
