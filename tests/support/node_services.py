@@ -202,7 +202,7 @@ class ServiceNode:
     def read_file(self, resource_type: str, titles: Collection[str]) -> ServiceFile:
         """Like the action ``read``, for a file that exists."""
         path, programs = OPTION_FILES[resource_type]
-        readers, others = [], []
+        daemons, others = [], []
         for program in filter(self.processes.__contains__, programs):
             paths = [path]
             if program in self.own_options:
@@ -215,10 +215,10 @@ class ServiceNode:
                 get_program, filter(is_hosted, self.items)
             )
             name = self.jobs.get(program, program)
-            readers.append(Daemon(name, program, tuple(paths), changed_paths, started_at, is_idle))
+            daemons.append(Daemon(name, program, tuple(paths), changed_paths, started_at, is_idle))
         own = OptionSource(path, _format_lines(self.options, titles), self.repeated_sections)
         originals = dict.fromkeys(self.originals.keys() & set(titles), ()) | _format_lines(self.originals, titles)
-        return ServiceFile(own, tuple(others), tuple(readers), originals, changed_at=self.changed_at)
+        return ServiceFile(own, tuple(others), tuple(daemons), originals, changed_at=self.changed_at)
 
     def list_rejected_lines(self, files: Collection[ServiceFile]) -> list[RejectedLine]:
         """Like the action ``lint``."""
@@ -226,7 +226,7 @@ class ServiceNode:
             RejectedLine(file.own.path, number, title, "is not a valid Float")
             for file in files
             for number, (title, value) in enumerate(self.options.items(), start=2)
-            if str(value) in self.rejected_values and any(map(file.is_outdated, file.readers))
+            if str(value) in self.rejected_values and any(map(file.is_outdated, file.daemons))
         ]
 
     def back_up_files(self, titles: Mapping[str, Collection[str]], originals: Collection[OptionName]) -> None:
@@ -328,10 +328,10 @@ class _SimulatedServices(NodeServices):
         return self._call("read", [node_id for node_id in titles if titles[node_id]], read)
 
     def find_rejected_lines(self, files: Mapping[str, Mapping[str, ServiceFile]]) -> dict[str, Any]:
-        readers = {
-            node_id: [reader for file in files[node_id].values() for reader in file.readers] for node_id in files
+        daemons = {
+            node_id: [daemon for file in files[node_id].values() for daemon in file.daemons] for node_id in files
         }
-        node_ids = [node_id for node_id in files if any(reader.changed_paths for reader in readers[node_id])]
+        node_ids = [node_id for node_id in files if any(daemon.changed_paths for daemon in daemons[node_id])]
         nodes = self.bus.nodes
         return self._call("lint", node_ids, lambda node_id: nodes[node_id].list_rejected_lines(files[node_id].values()))
 

@@ -61,7 +61,7 @@ def _list_driver_sections(facts: OptionFacts, planned: PlannedLines) -> list[str
 
     The list is empty for a node that only runs the Cinder API and scheduler.
     """
-    daemons = [reader for reader in facts.readers if reader.program == "cinder-volume"]
+    daemons = [daemon for daemon in facts.daemons if daemon.program == "cinder-volume"]
     if not daemons:
         return _list_enabled_backends(facts, None, planned)
     # For vCenter, Fuel runs additional daemons. Each daemon reads enabled_backends from a second file.

@@ -197,13 +197,13 @@ def list_planned_lines(options: Mapping[ServiceOption, OptionTexts]) -> PlannedL
     return {(OPTION_FILES[option.resource_type].path, option.title): texts for option, texts in options.items()}
 
 
-def find_unreached_readers(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> dict[Daemon, OptionLines]:
+def find_unreached_daemons(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> dict[Daemon, OptionLines]:
     """Return the daemons that will ignore an option's new value (``texts``).
 
     Each daemon is mapped to the configuration lines that take precedence over the new value.
     """
-    winners = {reader: winner for reader in facts.readers if (winner := facts.find_shadowing_lines(reader, planned))}
-    return {reader: winner for reader, winner in winners.items() if not is_same_option(winner.texts[-1:], texts)}
+    winners = {daemon: winner for daemon in facts.daemons if (winner := facts.find_shadowing_lines(daemon, planned))}
+    return {daemon: winner for daemon, winner in winners.items() if not is_same_option(winner.texts[-1:], texts)}
 
 
 def is_ignored(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> bool:
@@ -211,17 +211,17 @@ def is_ignored(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) ->
 
     The result is false if no daemon reads the file.
     """
-    return bool(facts.readers) and len(find_unreached_readers(facts, texts, planned)) == len(facts.readers)
+    return bool(facts.daemons) and len(find_unreached_daemons(facts, texts, planned)) == len(facts.daemons)
 
 
-def describe_unreached_readers(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
+def describe_unreached_daemons(query: OptionQuery, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
     """Yield a warning for each setting that takes precedence over an option's new value.
 
     Each warning lists the affected daemons and suggests a fix.
     """
     names_by_place = defaultdict(list)
-    for reader, winner in find_unreached_readers(facts, query.texts, planned).items():
-        names_by_place[winner.path, winner.title].append(reader.name)
+    for daemon, winner in find_unreached_daemons(facts, query.texts, planned).items():
+        names_by_place[winner.path, winner.title].append(daemon.name)
     for (path, title), names in names_by_place.items():
         resource_type = next((name for name, file in OPTION_FILES.items() if file.path == path), None)
         advice = f"set {ServiceOption(resource_type, title)}" if resource_type else "remove that line"
@@ -250,8 +250,8 @@ def _describe_added_lines(query: OptionQuery, facts: OptionFacts, planned: Plann
     if not (facts.description.is_repeatable and facts.file):
         return
     own_path = facts.file.own.path
-    readers: Sequence[Daemon | None] = facts.readers or [None]
-    places = {(lines.path, lines.title) for reader in readers for lines in facts.list_lines(reader, planned)}
+    daemons: Sequence[Daemon | None] = facts.daemons or [None]
+    places = {(lines.path, lines.title) for daemon in daemons for lines in facts.list_lines(daemon, planned)}
     for path, title in sorted(places - {(own_path, query.title)}):
         other_option = ServiceOption(query.resource_type, title)
         advice = f"also set {other_option}.ensure=absent" if path == own_path else "remove those lines"
@@ -289,7 +289,7 @@ def find_file_warnings(query: OptionQuery, facts: OptionFacts, planned: PlannedL
     # If the same file also sets the option under its newer name, a separate warning reports that, even if no daemon is
     # running.
     if facts.description.is_unknown or not _find_name_problem(query, facts, {}):
-        messages = describe_unreached_readers(query, facts, planned)
+        messages = describe_unreached_daemons(query, facts, planned)
         warnings += [OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(query), text) for text in messages]
     return warnings
 

@@ -41,7 +41,7 @@ def add_option_facts(
     masked_value = mask_option_value(key, facts.value, facts, masker)
     details = lookup.explanation
     if details is not None:
-        lines = facts.list_lines(facts.common_reader)
+        lines = facts.list_lines(facts.common_daemon)
         option = ExplainedOption(
             node=node_id,
             origin=facts.origin,
@@ -54,7 +54,7 @@ def add_option_facts(
         )
         details = msgspec.structs.replace(details, service=option)
     node_notes = (
-        (other_id, note) for other_id, other in known_facts.items() for note in _describe_readers(key, other, masker)
+        (other_id, note) for other_id, other in known_facts.items() for note in _describe_daemons(key, other, masker)
     )
     notes = [*lookup.notes, *group_by_line(node_notes)]
     lookup = replace(lookup, explanation=details, notes=tuple(notes))
@@ -85,19 +85,19 @@ def add_option_facts(
     )
 
 
-def _describe_readers(key: KeyPath, facts: OptionFacts, masker: Masker) -> Iterator[str]:
+def _describe_daemons(key: KeyPath, facts: OptionFacts, masker: Masker) -> Iterator[str]:
     """Yield notes about daemons that may not be using the value in the requested configuration file.
 
     A daemon may read the option from a different file, or the file may have changed since the daemon started.
     """
     names_by_note = defaultdict(list)
-    for reader in facts.readers:
-        winner = next(iter(facts.list_lines(reader)), None)
+    for daemon in facts.daemons:
+        winner = next(iter(facts.list_lines(daemon)), None)
         if winner and facts.file and winner.path != facts.file.own.path:
-            value = format_value(mask_option_value(key, facts.find_value(reader), facts, masker))
-            names_by_note[f"{value} from {winner.path} takes precedence for"].append(reader.name)
-        if winner and winner.path in reader.changed_paths:
-            names_by_note[f"{winner.path} has changed since the start of"].append(reader.name)
+            value = format_value(mask_option_value(key, facts.find_value(daemon), facts, masker))
+            names_by_note[f"{value} from {winner.path} takes precedence for"].append(daemon.name)
+        if winner and winner.path in daemon.changed_paths:
+            names_by_note[f"{winner.path} has changed since the start of"].append(daemon.name)
     for note, names in names_by_note.items():
         yield sanitize_line(f"{note} {format_names(sorted(names))}")
 

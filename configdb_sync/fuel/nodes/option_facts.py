@@ -1,8 +1,7 @@
 """Look up the current values and the definitions of service options on the nodes (U38, U40).
 
 An option belongs to a *target file*, such as ``nova.conf`` for ``nova_config``, but a daemon may read other
-configuration files too. In this module, a *reader* is a running daemon that reads the target file, and a *title* is an
-option name in ``SECTION/OPTION`` form.
+configuration files too. In this module, a *title* is an option name in ``SECTION/OPTION`` form.
 
 ``OptionFacts`` determines the effective value in the same way as oslo.config. If several of a daemon's files set the
 option, the last file takes precedence. Within that file, the current option name takes precedence over deprecated
@@ -61,7 +60,7 @@ class OptionFacts:
     Attributes:
         title: The option name in ``SECTION/OPTION`` form.
         file: The configuration file that the option belongs to, such as ``nova.conf``. Daemons that are known not to
-            use the option are omitted from ``file.readers``. None if the node was not queried, did not reply, or does
+            use the option are omitted from ``file.daemons``. None if the node was not queried, did not reply, or does
             not have the file.
         problem: The reason why the node or the service could not be queried.
         lacks_file: Whether the node reported that the file does not exist.
@@ -97,45 +96,45 @@ class OptionFacts:
         return self.file.originals.get(self.title) if self.file else None
 
     @property
-    def readers(self) -> tuple[Daemon, ...]:
+    def daemons(self) -> tuple[Daemon, ...]:
         """The running daemons that read the option's configuration file and may use the option."""
-        return self.file.readers if self.file else ()
+        return self.file.daemons if self.file else ()
 
-    def list_lines(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
+    def list_lines(self, daemon: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
         """Return the lines that set the option in a daemon's configuration files, highest precedence first.
 
         Args:
-            reader: The daemon, or None to search only the file that the option belongs to (``self.file``).
+            daemon: The daemon, or None to search only the file that the option belongs to (``self.file``).
             planned: Values that are about to be written. They are treated as if they were already in the files.
         """
-        return [lines for lines in self._iter_places(reader, planned) if lines.texts]
+        return [lines for lines in self._iter_places(daemon, planned) if lines.texts]
 
-    def find_shadowing_lines(self, reader: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
+    def find_shadowing_lines(self, daemon: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
         """Return the lines that cause a daemon to ignore the option's value in ``self.file``, or None.
 
         Such lines are either in a file that the daemon reads later, or use a newer name for the same option.
         """
-        for lines in () if self.description.is_repeatable else self._iter_places(reader, planned):
+        for lines in () if self.description.is_repeatable else self._iter_places(daemon, planned):
             if self.file and (lines.path, lines.title) == (self.file.own.path, self.title):
                 break
             if lines.texts:
                 return lines
         return None
 
-    def _iter_places(self, reader: Daemon | None, planned: PlannedLines) -> Iterator[OptionLines]:
-        for source in self.file.list_sources(reader) if self.file else ():
+    def _iter_places(self, daemon: Daemon | None, planned: PlannedLines) -> Iterator[OptionLines]:
+        for source in self.file.list_sources(daemon) if self.file else ():
             for title in self.titles:
                 yield OptionLines(source.path, title, planned.get((source.path, title), source.lines.get(title, ())))
 
     @property
-    def common_reader(self) -> Daemon | None:
+    def common_daemon(self) -> Daemon | None:
         """The daemon whose configuration files determine ``value``.
 
         If all running daemons read the same value for the option, this is the first daemon. If they disagree or none is
         running, it is None, and ``value`` considers only the option's own file, such as ``nova.conf``.
         """
-        values = [self.find_value(reader) for reader in self.readers]
-        return self.readers[0] if values and values.count(values[0]) == len(values) else None
+        values = [self.find_value(daemon) for daemon in self.daemons]
+        return self.daemons[0] if values and values.count(values[0]) == len(values) else None
 
     @property
     def origin(self) -> OptionOrigin:
@@ -146,7 +145,7 @@ class OptionFacts:
         - ``absent``: No file sets the option, and no definition of it was found.
         - ``unknown``: The node or the service could not be queried.
         """
-        if self.list_lines(self.common_reader):
+        if self.list_lines(self.common_daemon):
             return "file"
         if self.problem and not self.lacks_file:
             return "unknown"
@@ -154,16 +153,16 @@ class OptionFacts:
 
     @property
     def value(self) -> JsonOrAbsent:
-        """The value that the daemons read. See ``find_value`` and ``common_reader``."""
-        return ABSENT if self.origin == "unknown" else self.find_value(self.common_reader)
+        """The value that the daemons read. See ``find_value`` and ``common_daemon``."""
+        return ABSENT if self.origin == "unknown" else self.find_value(self.common_daemon)
 
-    def find_value(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> JsonOrAbsent:
+    def find_value(self, daemon: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> JsonOrAbsent:
         """Return the unmasked option value that a daemon reads, or the default if the option is not set.
 
-        If ``reader`` is None, only the file that the option belongs to (``self.file``) is considered. If several lines
+        If ``daemon`` is None, only the file that the option belongs to (``self.file``) is considered. If several lines
         apply, as with a repeatable option, the result is a list. See ``list_lines`` for ``planned``.
         """
-        places = self.list_lines(reader, planned)
+        places = self.list_lines(daemon, planned)
         if not places:
             return parse_texts(self.description.default) if self.description.titles else ABSENT
         if self.description.is_repeatable:
@@ -240,7 +239,7 @@ class OptionInspector:
         """
 
         def needs_description(query: OptionQuery, facts: OptionFacts) -> bool:
-            return query.name not in self._descriptions and any(map(facts.find_shadowing_lines, facts.readers))
+            return query.name not in self._descriptions and any(map(facts.find_shadowing_lines, facts.daemons))
 
         queries = {node_id: [OptionQuery(*name) for name in names] for node_id, names in options.items() if names}
         inspection = self._add_descriptions(self._read(queries), dict.fromkeys(queries, ()), needs_description)

@@ -1,7 +1,7 @@
 """Requests and replies for reading and editing service configuration files on nodes (U40).
 
-The ``read_files.py`` and ``edit_files.py`` scripts handle the requests. A *reader* is a running daemon that reads a
-configuration file, and a *title* is an option name in ``SECTION/OPTION`` form. This module performs no I/O.
+The ``read_files.py`` and ``edit_files.py`` scripts handle the requests. A *title* is an option name in
+``SECTION/OPTION`` form. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -75,58 +75,58 @@ class ServiceFile(msgspec.Struct, frozen=True):
     Attributes:
         own: The requested options in this file.
         others: The requested options in the other configuration files that the same daemons read.
-        readers: The running daemons that read this file.
+        daemons: The running daemons that read this file.
         originals: The original values of the requested options, by title, if the node has a backup of them.
         unsupervised: The service's programs that run as root or as the service's user without a known supervisor, for
             example because they were started manually. They are reported to the operator, but are not included in
-            ``readers`` (U41).
+            ``daemons`` (U41).
         changed_at: The Unix time at which the file last changed, according to the node's clock.
     """
 
     own: OptionSource
     others: tuple[OptionSource, ...] = ()
-    readers: tuple[Daemon, ...] = ()
+    daemons: tuple[Daemon, ...] = ()
     originals: Mapping[str, tuple[str, ...]] = {}
     unsupervised: tuple[_Name, ...] = ()
     changed_at: float = 0.0
 
     def __post_init__(self) -> None:
         paths = {source.path for source in (self.own, *self.others)}
-        if not all(self.own.path in reader.paths and paths.issuperset(reader.paths) for reader in self.readers):
+        if not all(self.own.path in daemon.paths and paths.issuperset(daemon.paths) for daemon in self.daemons):
             raise ValueError("a daemon's configuration file is missing from the reply")
 
     def __repr__(self) -> str:
-        return f"ServiceFile({self.own.path!r}, readers={self.readers!r})"
+        return f"ServiceFile({self.own.path!r}, daemons={self.daemons!r})"
 
     @property
     def problems(self) -> list[str]:
         """The errors that would prevent a daemon from starting, in this file or any other file that it reads."""
         return [source.problem for source in (self.own, *self.others) if source.problem]
 
-    def list_sources(self, reader: Daemon | None) -> list[OptionSource]:
+    def list_sources(self, daemon: Daemon | None) -> list[OptionSource]:
         """Return a daemon's configuration files, highest precedence first.
 
-        If ``reader`` is None, the result contains only this file.
+        If ``daemon`` is None, the result contains only this file.
         """
         sources = {source.path: source for source in (self.own, *self.others)}
-        return [sources[path] for path in reversed(reader.paths)] if reader else [self.own]
+        return [sources[path] for path in reversed(daemon.paths)] if daemon else [self.own]
 
     def exclude_programs(self, programs: Collection[str]) -> ServiceFile:
         """Return a copy that omits the given programs, and any files that only those programs read."""
         if not programs:
             return self
-        readers = tuple(reader for reader in self.readers if reader.program not in programs)
-        paths = {path for reader in readers for path in reader.paths}
+        daemons = tuple(daemon for daemon in self.daemons if daemon.program not in programs)
+        paths = {path for daemon in daemons for path in daemon.paths}
         return msgspec.structs.replace(
             self,
-            readers=readers,
+            daemons=daemons,
             others=tuple(source for source in self.others if source.path in paths),
             unsupervised=tuple(program for program in self.unsupervised if program not in programs),
         )
 
-    def is_outdated(self, reader: Daemon) -> bool:
+    def is_outdated(self, daemon: Daemon) -> bool:
         """Return whether this file has changed since the given daemon started."""
-        return self.own.path in reader.changed_paths
+        return self.own.path in daemon.changed_paths
 
 
 def group_titles(options: Iterable[OptionName]) -> dict[str, list[str]]:

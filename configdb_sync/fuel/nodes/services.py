@@ -145,10 +145,10 @@ class NodeServices:
         requests = defaultdict(list)
         for node_id, node_files in files.items():
             for resource_type, file in node_files.items():
-                readers = [reader for reader in file.readers if reader.changed_paths]
-                if readers and not file.problems and not OPTION_FILES[resource_type].is_paste:
-                    changed_paths[node_id].update(path for reader in readers for path in reader.changed_paths)
-                    paths = sorted({reader.paths for reader in readers})
+                daemons = [daemon for daemon in file.daemons if daemon.changed_paths]
+                if daemons and not file.problems and not OPTION_FILES[resource_type].is_paste:
+                    changed_paths[node_id].update(path for daemon in daemons for path in daemon.changed_paths)
+                    paths = sorted({daemon.paths for daemon in daemons})
                     requests[node_id].append({"project": OPTION_FILES[resource_type].project, "readers": paths})
 
         def parse(node_id: str, lines: list[str]) -> list[RejectedLine]:

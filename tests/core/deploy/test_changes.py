@@ -115,7 +115,7 @@ class TestRejectedValue:
         self, computes: MemoryCloud, tmp_path: Path, *, line: str, is_synced: bool, is_down: bool, is_refused: bool
     ) -> None:
         path = "/etc/nova/nova.conf"
-        file = ServiceFile(OptionSource(path, {TITLE: (line,)}), readers=(Daemon(SERVICE, SERVICE, (path,), (path,)),))
+        file = ServiceFile(OptionSource(path, {TITLE: (line,)}), daemons=(Daemon(SERVICE, SERVICE, (path,), (path,)),))
 
         def reject_all(queries: OptionQueries) -> OptionInspection:
             facts = OptionFacts(TITLE, file, OptionDescription((TITLE,), is_rejected=True))

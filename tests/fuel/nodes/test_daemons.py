@@ -43,8 +43,8 @@ def read_file(shell: RootedShell, resource_type: str = "nova_config") -> Service
     return files[resource_type]
 
 
-def list_readers(shell: RootedShell, resource_type: str = "nova_config") -> list[str]:
-    return sorted(reader.name for reader in read_file(shell, resource_type).readers)
+def list_daemons(shell: RootedShell, resource_type: str = "nova_config") -> list[str]:
+    return sorted(daemon.name for daemon in read_file(shell, resource_type).daemons)
 
 
 def start_job(shell: RootedShell, job: str, command: str, user: str = "root", age: int = 0) -> None:
@@ -68,21 +68,21 @@ def test_daemon_needs_both_its_owner_and_a_supervisor(
     for pid, program in enumerate([*PROGRAMS, "nova-manage", "cron"], start=PID):
         shell.processes.add(pid, user, f"{program} --config-file {config}", parent=parent)
     file = read_file(shell)
-    readers = {reader.program for reader in file.readers}
-    assert readers == {program for owner, program in expected if owner == user}
-    assert set(file.unsupervised) == (set(PROGRAMS) - readers if user in {"nova", "root"} else set())
+    daemons = {daemon.program for daemon in file.daemons}
+    assert daemons == {program for owner, program in expected if owner == user}
+    assert set(file.unsupervised) == (set(PROGRAMS) - daemons if user in {"nova", "root"} else set())
 
 
 def test_setuid_program_does_not_pass_for_roots_daemon(shell: RootedShell, config: Path) -> None:
     start_job(shell, "heat-api", f"nova-api --config-file {config} --config-file /etc/shadow")
     (shell.root / f"proc/{PID}/exe").chmod(0o4755)
-    assert list_readers(shell) == []
+    assert list_daemons(shell) == []
 
 
 def test_helper_that_a_daemon_runs_as_root_is_no_daemon(shell: RootedShell, config: Path) -> None:
     start_job(shell, "nova-api", "nova-api", "nova")
     shell.processes.add(20, "root", f"nova-rootwrap --config-file {config} --config-file /etc/shadow", parent=PID)
-    assert [reader.program for reader in read_file(shell).readers] == ["nova-api"]
+    assert [daemon.program for daemon in read_file(shell).daemons] == ["nova-api"]
 
 
 @pytest.mark.parametrize(
@@ -99,7 +99,7 @@ def test_main_process_is_restarted_through_its_job(
     shell: RootedShell, config: Path, user: str, program: str, is_reader: bool
 ) -> None:
     start_job(shell, "vendor-agent", f"{program} --config-file {config}", user)
-    assert list_readers(shell) == (["vendor-agent"] if is_reader else [])
+    assert list_daemons(shell) == (["vendor-agent"] if is_reader else [])
 
 
 def test_one_service_cannot_pose_as_another_in_a_health_check(shell: RootedShell) -> None:
@@ -116,7 +116,7 @@ def test_process_with_the_id_of_a_crashed_apache_is_no_supervisor(shell: RootedS
     write_files(shell.root, {"var/run/apache2/apache2.pid": "20"})
     shell.processes.add(20, user, command)
     shell.processes.add(PID, "nova", "placement_wsgi", parent=20)
-    assert list_readers(shell) == []
+    assert list_daemons(shell) == []
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,7 @@ def test_unit_that_is_meant_to_end_has_no_daemon(shell: RootedShell, properties:
     esac"""
     shell.install("systemctl", script)
     shell.processes.add(PID, "nova", "nova-api")
-    assert list_readers(shell) == (["nova-api"] if is_reader else [])
+    assert list_daemons(shell) == (["nova-api"] if is_reader else [])
 
 
 def test_silent_init_system_is_not_taken_for_one_without_daemons(shell: RootedShell) -> None:
@@ -170,7 +170,7 @@ def test_recorded_daemons_are_found_once_and_without_their_helpers(
     shell.configure_pacemaker({f"p_{agent}": agent for agent in agents})
     shell.install_upstart(jobs)
     write_files(shell.root, {OPTION_FILES[resource_type].path.lstrip("/"): ""})
-    assert list_readers(shell, resource_type) == expected
+    assert list_daemons(shell, resource_type) == expected
 
 
 @pytest.mark.parametrize(
@@ -189,14 +189,14 @@ def test_recorded_daemons_are_found_once_and_without_their_helpers(
 )
 def test_program_is_recognized_by_its_whole_name(shell: RootedShell, command: str, is_found: bool) -> None:
     start_job(shell, "api", command)
-    assert list_readers(shell) == (["api"] if is_found else [])
+    assert list_daemons(shell) == (["api"] if is_found else [])
 
 
 def test_daemon_that_has_renamed_itself_is_found(shell: RootedShell, config: Path) -> None:
     shell.processes.add(PID, "nova", "")
     title = f"nova-compute: master process [/usr/bin/nova-compute --config-file={config}]\0\0"
     write_files(shell.root, {f"proc/{PID}/cmdline": title})
-    assert list_readers(shell) == ["nova-compute"]
+    assert list_daemons(shell) == ["nova-compute"]
 
 
 @pytest.mark.parametrize("keeps_time", [False, True])
@@ -210,8 +210,8 @@ def test_oldest_process_decides_whether_a_reader_is_outdated(
     shell.processes.add(22, "nova", "placement_wsgi", parent=APACHE, age=3600)
     shell.processes.add(23, "nova", "nova-compute")
     file = read_file(shell)
-    assert all((reader.started_at < file.changed_at) is file.is_outdated(reader) for reader in file.readers)
-    outdated = sorted((reader.name, file.is_outdated(reader)) for reader in file.readers)
+    assert all((daemon.started_at < file.changed_at) is file.is_outdated(daemon) for daemon in file.daemons)
+    outdated = sorted((daemon.name, file.is_outdated(daemon)) for daemon in file.daemons)
     assert outdated == [("nova-api", True), ("nova-compute", False), ("placement_wsgi", True)]
 
 
@@ -224,8 +224,8 @@ def test_reader_has_the_files_of_its_command_line_in_order(shell: RootedShell, c
     shell.processes.add(20, "root", f"privsep-helper --config-file {config}", parent=PID)
     shell.processes.add(21, "nova", f"nova-compute --config-file {root}/a.conf")
     file = read_file(shell)
-    (reader,) = file.readers
-    sources = [(Path(source.path).name, source.lines.get("DEFAULT/debug")) for source in file.list_sources(reader)]
+    (daemon,) = file.daemons
+    sources = [(Path(source.path).name, source.lines.get("DEFAULT/debug")) for source in file.list_sources(daemon)]
     assert sources == [("x", None), ("2.conf", ("2",)), ("1.conf", None), (config.name, ("own",)), ("a.conf", ("a",))]
     assert file.problems == [f"{root}/x is missing, or is not a regular file (read by nova-x)"]
 
@@ -233,7 +233,7 @@ def test_reader_has_the_files_of_its_command_line_in_order(shell: RootedShell, c
 def test_reader_without_arguments_also_reads_the_file_of_its_name(shell: RootedShell, config: Path) -> None:
     config.with_name("nova-api.conf").touch()
     start_job(shell, "nova-api", "nova-api")
-    assert read_file(shell).readers[0].paths == (str(config), str(config.with_name("nova-api.conf")))
+    assert read_file(shell).daemons[0].paths == (str(config), str(config.with_name("nova-api.conf")))
 
 
 def test_reads_are_bounded(shell: RootedShell, config: Path) -> None:

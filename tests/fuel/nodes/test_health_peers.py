@@ -128,8 +128,8 @@ def test_application_that_cannot_load_is_unhealthy_until_it_is_repaired(apache: 
     with mock.patch.dict(OPTION_FILES, keystone_config=OptionFile("/run/keystone.conf", KEYSTONE)):
         files = apache.services.read_files({"1": {"keystone_config": ()}})["1"]
     assert not isinstance(files, NodeError)
-    readers = files["keystone_config"].readers
-    assert {reader.name: reader.changed_paths for reader in readers} == dict.fromkeys(KEYSTONE, ())
+    daemons = files["keystone_config"].daemons
+    assert {daemon.name: daemon.changed_paths for daemon in daemons} == dict.fromkeys(KEYSTONE, ())
     assert apache.check_health().unhealthy == {f"{kind}:{name}" for kind in ("apache", "api") for name in KEYSTONE}
     assert apache.run("grep -c 'Doing graceful restart' /var/log/apache2/error.log") == "1"
     apache.write("/run/keystone.conf", "fernet")

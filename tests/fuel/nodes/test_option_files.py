@@ -122,8 +122,8 @@ def test_file_that_cannot_be_parsed_is_named_by_its_line_and_never_written(node:
         b"CANARY!\n",
         b"{}\n",
         b'{"result": {"nova_config": {"own": {"path": "a", "lines": "CANARY"}}}}\n',
-        b'{"result": {"a": {"own": {"path": "a"}, "readers": [{"name": "-x", "program": "a", "paths": ["a"]}]}}}\n',
-        b'{"result": {"a": {"own": {"path": "a"}, "readers": [{"name": "a", "program": "a", "paths": ["b"]}]}}}\n',
+        b'{"result": {"a": {"own": {"path": "a"}, "daemons": [{"name": "-x", "program": "a", "paths": ["a"]}]}}}\n',
+        b'{"result": {"a": {"own": {"path": "a"}, "daemons": [{"name": "a", "program": "a", "paths": ["b"]}]}}}\n',
     ],
 )
 def test_malformed_reply_is_not_quoted(node: Node, reply: bytes) -> None:

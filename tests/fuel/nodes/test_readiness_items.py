@@ -185,7 +185,7 @@ def test_agent_without_a_namespace_of_its_kind_is_idle(shell: RootedShell) -> No
     write_files(shell.root, {"etc/neutron/neutron.conf": "", "var/run/netns/qdhcp-n": ""})
     files = shell.services.read_files({NODE: {"neutron_config": ()}})[NODE]
     assert not isinstance(files, NodeError)
-    assert [reader.program for reader in files["neutron_config"].readers if reader.is_idle] == ["neutron-l3-agent"]
+    assert [daemon.program for daemon in files["neutron_config"].daemons if daemon.is_idle] == ["neutron-l3-agent"]
 
 
 def test_check_without_an_item_is_not_reported_as_done() -> None:

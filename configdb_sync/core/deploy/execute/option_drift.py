@@ -24,7 +24,7 @@ from typing import NamedTuple
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_outdated_readers
+from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_outdated_daemons
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.desired_options import DesiredOption, list_desired_options
 from configdb_sync.core.overrides.option_validation import is_ignored
@@ -160,7 +160,7 @@ class OptionEditFinder:
         for option in _list_differing_options(desired, facts):
             # On nodes where only Fuel tasks may write options, a rollout tolerates a differing file that no daemon
             # reads. Do not report such a file as edited.
-            if facts[option].readers or not self.finder.find_data_obstacle(rendering, self.view.base_masker):
+            if facts[option].daemons or not self.finder.find_data_obstacle(rendering, self.view.base_masker):
                 yield OptionEdit(node_id, entries[desired[option].key], option)
 
     def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
@@ -192,7 +192,7 @@ def _find_resets(
     tracked: Deployments, files: Mapping[str, NodeFacts], transactions: FuelTransactions
 ) -> Iterator[OptionEdit]:
     """Yield the deployed options for which a Fuel deployment first started a daemon and then modified its file."""
-    if not any(list_outdated_readers(facts) for node_facts in files.values() for facts in node_facts.values()):
+    if not any(list_outdated_daemons(facts) for node_facts in files.values() for facts in node_facts.values()):
         return
     history = transactions.nailgun.list_transactions(transactions.environment_id)
     deployments = [transaction for transaction in history if transaction.is_real_deployment]
@@ -219,9 +219,9 @@ def _list_changing_types(keys: NodeKeys) -> set[str]:
 def _list_early_daemons(facts: OptionFacts, deployments: Sequence[Transaction]) -> tuple[str, ...]:
     """Return the names of the daemons that a deployment started before it had finished writing an option's file."""
     names = {
-        reader.name
-        for reader in list_outdated_readers(facts)
-        if facts.file and _is_same_deployment(deployments, reader.started_at, facts.file.changed_at)
+        daemon.name
+        for daemon in list_outdated_daemons(facts)
+        if facts.file and _is_same_deployment(deployments, daemon.started_at, facts.file.changed_at)
     }
     return tuple(sorted(names))
 
@@ -257,7 +257,7 @@ def _list_deployed_values(rendering: Rendering, keys: NodeKeys) -> dict[ServiceO
 def _summarize(item: tuple[ServiceOption, OptionFacts]) -> Hashable:
     """Return a hashable summary of the facts that determine whether an option was edited."""
     option, facts = item
-    return option, facts.texts, frozenset(map(facts.find_shadowing_lines, facts.readers))
+    return option, facts.texts, frozenset(map(facts.find_shadowing_lines, facts.daemons))
 
 
 def _list_differing_options(desired: Mapping[ServiceOption, DesiredOption], facts: NodeFacts) -> list[ServiceOption]:

@@ -19,12 +19,12 @@ from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
     find_file_errors,
-    list_deciding_readers,
-    list_outdated_readers,
+    list_deciding_daemons,
+    list_outdated_daemons,
 )
 from configdb_sync.core.deploy.prepare.traffic_hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.overrides.option_validation import describe_unreached_readers, is_ignored, list_planned_lines
+from configdb_sync.core.overrides.option_validation import describe_unreached_daemons, is_ignored, list_planned_lines
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
     ServiceOption,
@@ -86,7 +86,7 @@ class ServiceSupervisor:
         }
         for node_id, node_facts in self._inspect(options).items():
             for option, facts in () if isinstance(node_facts, NodeError) else node_facts.items():
-                if agents := self._protected_programs & {reader.program for reader in list_deciding_readers(facts)}:
+                if agents := self._protected_programs & {daemon.program for daemon in list_deciding_daemons(facts)}:
                     raise UnsafeError(
                         f"{format_names(sorted(agents))} on node {node_id} would have to restart to read {option}, and"
                         " instances lose traffic during the restart",
@@ -205,13 +205,13 @@ class ServiceSupervisor:
         if self.nodes is None:
             return
         changed_types = {name for keys in batch.keys.values() for key in keys for name in key.option_types}
-        lost_readers = {node_id: _find_lost_readers(items, changed_types) for node_id, items in down.items()}
-        titles = {node_id: dict.fromkeys(readers, ()) for node_id, readers in lost_readers.items()}
+        lost_daemons = {node_id: _find_lost_daemons(items, changed_types) for node_id, items in down.items()}
+        titles = {node_id: dict.fromkeys(daemons, ()) for node_id, daemons in lost_daemons.items()}
         stopped = {}
         for node_id, files in unwrap_results(self.nodes.read_files(titles), "list the daemons").items():
-            readers = [reader for file in files.values() for reader in file.readers]
-            running = {name for reader in readers for name in (reader.name, reader.program)}
-            if names := set(chain(*lost_readers[node_id].values())) - running:
+            daemons = [daemon for file in files.values() for daemon in file.daemons]
+            running = {name for daemon in daemons for name in (daemon.name, daemon.program)}
+            if names := set(chain(*lost_daemons[node_id].values())) - running:
                 stopped[node_id] = names
         # A daemon may also run without reading any of these files.
         for node_id, health in self.nodes.check_health(stopped).items():
@@ -246,26 +246,25 @@ class ServiceSupervisor:
         outdated: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
         for node_id, node_facts in before.items():
             for option, facts in node_facts.items():
-                for reader in list_outdated_readers(facts):
+                for daemon in list_outdated_daemons(facts):
                     if facts.file and facts.file.problems:
-                        message = f"{reader.name} was not restarted, because {facts.file.problems[0]}"
+                        message = f"{daemon.name} was not restarted, because {facts.file.problems[0]}"
                         raise RolloutFailedError(message, node=node_id, hint=f"correct the file, then {RETRY_HINT}")
-                    if reader.program not in self._protected_programs:
-                        outdated[node_id][OPTION_FILES[option.resource_type].path].add(reader.name)
+                    if daemon.program not in self._protected_programs:
+                        outdated[node_id][OPTION_FILES[option.resource_type].path].add(daemon.name)
         names = {node_id: set(chain(*names_by_path.values())) for node_id, names_by_path in outdated.items()}
         for node_id, restarted in self._restart(nodes, names).items():
-            for path, readers in outdated[node_id].items():
-                if readers & restarted:
-                    daemons = ", ".join(sorted(readers & restarted))
-                    self.actions.append((node_id, f"restarted {daemons} to read {path}"))
+            for path, daemons in outdated[node_id].items():
+                if restarted_names := ", ".join(sorted(daemons & restarted)):
+                    self.actions.append((node_id, f"restarted {restarted_names} to read {path}"))
         after = unwrap_results(self._inspect({node_id: options[node_id] for node_id in names}), "read the options")
         unread_types = {
-            node_id: set(self._review_readers(node_id, node_facts, after.get(node_id, node_facts)))
+            node_id: set(self._review_daemons(node_id, node_facts, after.get(node_id, node_facts)))
             for node_id, node_facts in before.items()
         }
         return {node_id: resource_types for node_id, resource_types in unread_types.items() if resource_types}
 
-    def _review_readers(self, node_id: str, before: NodeFacts, after: NodeFacts) -> Iterator[str]:
+    def _review_daemons(self, node_id: str, before: NodeFacts, after: NodeFacts) -> Iterator[str]:
         """Add notes about the daemons on a node that were not restarted or could not be checked.
 
         Yields the resource types whose changes a daemon has not read yet.
@@ -277,13 +276,13 @@ class ServiceSupervisor:
             for program in unsupervised:
                 message = f"{program} runs without a known service manager; restart it yourself if it uses {path}"
                 self.unchecked.append((node_id, message))
-            if outdated := list_outdated_readers(facts):
+            if outdated := list_outdated_daemons(facts):
                 advice = f"restart it, then {RETRY_HINT}"
-                if any(reader.program in self._protected_programs for reader in outdated):
+                if any(daemon.program in self._protected_programs for daemon in outdated):
                     advice = "a restart interrupts traffic, so it requires `configdb-sync deploy --allow-agent-restart`"
                 self.notes.append((node_id, f"{_join_names(outdated)} started before {path} changed; {advice}"))
                 yield option.resource_type
-            elif vanished := [old for old in old_facts.readers if old.name not in {new.name for new in facts.readers}]:
+            elif vanished := [old for old in old_facts.daemons if old.name not in {new.name for new in facts.daemons}]:
                 # The daemon crashed, or Pacemaker moved its only instance to a node that may still have the old file.
                 self.unchecked.append(
                     (
@@ -292,7 +291,7 @@ class ServiceSupervisor:
                         " moved to another node",
                     )
                 )
-            elif not (facts.readers or unsupervised):
+            elif not (facts.daemons or unsupervised):
                 unused_names.append(str(option))
         if unused_names:
             names = format_names(sorted(unused_names))
@@ -311,29 +310,29 @@ class ServiceSupervisor:
         return frozenset() if self.may_restart_agents else ROUTING_AGENTS
 
 
-def _join_names(readers: Collection[Daemon]) -> str:
-    return ", ".join(sorted({reader.name for reader in readers}))
+def _join_names(daemons: Collection[Daemon]) -> str:
+    return ", ".join(sorted({daemon.name for daemon in daemons}))
 
 
 def _list_originals(node_ids: Collection[str], tracked: Deployments) -> dict[str, frozenset[ServiceOption]]:
     return {node_id: list_kept_options(tracked.get(node_id, ())) for node_id in node_ids}
 
 
-def _find_lost_readers(items: Collection[str], changed_types: Collection[str]) -> dict[str, set[str]]:
+def _find_lost_daemons(items: Collection[str], changed_types: Collection[str]) -> dict[str, set[str]]:
     """Return the stopped daemons that ``revive`` may start, grouped by the resource type of their file.
 
     A stopped daemon has no command line from which to read its configuration file names. It is matched to a file
     through ``OPTION_FILES`` or, if it is not listed there, by the prefix of its service name.
     """
-    readers = {}
+    daemons = {}
     for resource_type, file in OPTION_FILES.items():
         is_changed = resource_type in changed_types
         names = {get_program(item) for item in items if is_changed or item.startswith("pacemaker:")} & {*file.programs}
         if is_changed:
             names.update(item for item in items if item.startswith(f"{file.project}-") and item not in KNOWN_PROGRAMS)
         if names:
-            readers[resource_type] = names
-    return readers
+            daemons[resource_type] = names
+    return daemons
 
 
 def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> dict[ServiceOption, OptionTexts | None]:
@@ -345,7 +344,7 @@ def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> 
     planned = list_planned_lines(desired)
     for option, texts in desired.items():
         if is_ignored(facts[option], texts, planned):
-            message = next(describe_unreached_readers(OptionQuery(*option, texts), facts[option], planned))
+            message = next(describe_unreached_daemons(OptionQuery(*option, texts), facts[option], planned))
             raise RolloutFailedError(message, node=changes.node.id)
     targets = desired if is_direct else changes.file_options
     writes: dict[ServiceOption, OptionTexts | None] = {
@@ -357,7 +356,7 @@ def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> 
         # Do not write the options directly, because the next Fuel deployment might overwrite them. A missing option is
         # an error only if a daemon reads it: before Fuel 9.2, the tasks write an option only on the nodes that run its
         # service.
-        for option in sorted(option for option in writes if facts[option].readers):
+        for option in sorted(option for option in writes if facts[option].daemons):
             raise RolloutFailedError(
                 f"Puppet did not write {option.title} to {OPTION_FILES[option.resource_type].path} on node"
                 f" {changes.node.id} as expected",

@@ -68,7 +68,7 @@ def finish_transaction(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: b
     unread = None
     if has_succeeded:
         try:
-            remaining = _expect_started_readers(rollout, remaining)
+            remaining = _expect_started_daemons(rollout, remaining)
         except RolloutFailedError as error:
             # Continue and close the batch. Otherwise, one unreachable node would block all other nodes.
             rollout.add_errors(error)
@@ -135,18 +135,18 @@ def _keep_saved_changes(rollout: Rollout, open_batch: OpenBatch, history_id: int
     rollout.services.notes += [(node_id, note) for node_id in open_batch.batch.node_ids]
 
 
-def _expect_started_readers(rollout: Rollout, open_batch: OpenBatch) -> OpenBatch:
+def _expect_started_daemons(rollout: Rollout, open_batch: OpenBatch) -> OpenBatch:
     """Extend the health baseline with the daemons that Fuel tasks started and that read the changed options.
 
     Otherwise, a daemon that was down before the batch could crash on its new option without being noticed. The new
     baseline is saved in the journal.
     """
-    readers: dict[str, set[str]] = defaultdict(set)
+    daemons: dict[str, set[str]] = defaultdict(set)
     for node_id, options in open_batch.batch.options.items():
         for resource_type in OPTION_FILES.keys() & {option.resource_type for option in options}:
-            readers[node_id].update(OPTION_FILES[resource_type].programs)
+            daemons[node_id].update(OPTION_FILES[resource_type].programs)
     baseline = dict(open_batch.services)
-    for node_id, items in rollout.health.list_healthy(readers).items():
+    for node_id, items in rollout.health.list_healthy(daemons).items():
         baseline[node_id] = items.union(baseline.get(node_id, ()))
     open_batch = replace(open_batch, services=baseline)
     rollout.transactions.save(open_batch)

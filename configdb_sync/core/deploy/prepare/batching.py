@@ -311,10 +311,10 @@ def _list_checked_keys(changes: NodeChanges) -> Iterable[ChangedKey]:
     """
     if changes.condition.down:
         return changes.keys
-    return [key for key in changes.keys if _has_running_readers(key, changes)]
+    return [key for key in changes.keys if _has_running_daemons(key, changes)]
 
 
-def _has_running_readers(key: ChangedKey, changes: NodeChanges) -> bool:
+def _has_running_daemons(key: ChangedKey, changes: NodeChanges) -> bool:
     """Return whether every file that the key changes has a running daemon that uses one of the changed options."""
     used_types = {option.resource_type for option in key.known_options - changes.unused_options}
     return all(option.resource_type in used_types for option in key.known_options)

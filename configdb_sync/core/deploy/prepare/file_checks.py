@@ -29,17 +29,17 @@ NodeFacts: TypeAlias = Mapping[ServiceOption, OptionFacts]
 """The inspection result for each changed service option on one node."""
 
 
-def list_deciding_readers(facts: OptionFacts) -> list[Daemon]:
+def list_deciding_daemons(facts: OptionFacts) -> list[Daemon]:
     """Return the daemons that take the option's value from the changed file.
 
     A daemon is omitted if it takes the value from elsewhere, such as a configuration file that it reads later.
     """
-    return [reader for reader in facts.readers if facts.find_shadowing_lines(reader) is None]
+    return [daemon for daemon in facts.daemons if facts.find_shadowing_lines(daemon) is None]
 
 
-def list_outdated_readers(facts: OptionFacts) -> list[Daemon]:
+def list_outdated_daemons(facts: OptionFacts) -> list[Daemon]:
     """Return the daemons that may be running with an outdated value of the option."""
-    return [reader for reader in list_deciding_readers(facts) if facts.file and facts.file.is_outdated(reader)]
+    return [daemon for daemon in list_deciding_daemons(facts) if facts.file and facts.file.is_outdated(daemon)]
 
 
 def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
@@ -50,7 +50,7 @@ def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
     files: dict[str, ServiceFile] = {}
     for option, facts in node_facts.items():
         known = files.get(option.resource_type)
-        if facts.file and (known is None or len(facts.readers) > len(known.readers)):
+        if facts.file and (known is None or len(facts.daemons) > len(known.daemons)):
             files[option.resource_type] = facts.file
     return files
 

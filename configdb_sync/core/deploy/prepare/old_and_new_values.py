@@ -21,7 +21,7 @@ from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
-from configdb_sync.core.deploy.prepare.file_checks import list_outdated_readers
+from configdb_sync.core.deploy.prepare.file_checks import list_outdated_daemons
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
@@ -65,11 +65,11 @@ class ValueFinder:
             deployed = None if was_lost else self._find_deployed(data, key.path, tracked)
             self._learn_secrets(key.path[0], (data.values, deployed or {}, rendering.effective))
             compare = _compare_resources if key.path[0] == CONFIGURATION_KEY else _compare_values
-            reader = _choose_reader(data, key.path, deployed or data.values, rendering.effective)
-            leaves = list(compare(reader, key, deployed, rendering.effective))
+            visible_data = _choose_hierarchy(data, key.path, deployed or data.values, rendering.effective)
+            leaves = list(compare(visible_data, key, deployed, rendering.effective))
             changed_leaves = [leaf for leaf in leaves if not leaf.is_unchanged]
             if not changed_leaves and len(leaves) != 1:
-                leaves = list(_compare_values(reader, key, deployed, rendering.effective))
+                leaves = list(_compare_values(visible_data, key, deployed, rendering.effective))
             values += map(self._mask, changed_leaves or leaves)
         return tuple(values)
 
@@ -129,7 +129,7 @@ class ValueFinder:
         return replace(leaf, key=self.masker.mask_path(leaf.key), before=before, after=after)
 
 
-def _choose_reader(data: NodeData, path: KeyPath, before: Documents, after: Documents) -> NodeData:
+def _choose_hierarchy(data: NodeData, path: KeyPath, before: Documents, after: Documents) -> NodeData:
     """Return a node's data with the Hiera hierarchy in which the change of a key is visible.
 
     Some files are outside the normal hierarchy and apply only to specific Puppet classes. If the key changes only in
@@ -234,7 +234,7 @@ def _add_restored_value(
     texts = entry.original if leaf.option in changes.kept_options else entry.texts
     if texts is None:
         return leaf
-    if entry.readers and all(map(entry.find_shadowing_lines, entry.readers)):
+    if entry.daemons and all(map(entry.find_shadowing_lines, entry.daemons)):
         return replace(leaf, after=ShownValue.build(entry.value))
     return replace(leaf, after=ShownValue("value", parse_texts(texts)) if texts else ShownValue("absent"))
 
@@ -242,12 +242,12 @@ def _add_restored_value(
 def _apply_facts(leaf: PlannedValue, facts: OptionFacts, planned: PlannedLines, masker: Masker) -> PlannedValue:
     before, after = leaf.before, leaf.after
     # The service also uses the lines of a repeatable option that have another name or are in another file.
-    if facts.description.is_repeatable and after.kind == "value" and facts.list_lines(facts.common_reader, planned)[1:]:
-        after = ShownValue.build(facts.find_value(facts.common_reader, planned))
+    if facts.description.is_repeatable and after.kind == "value" and facts.list_lines(facts.common_daemon, planned)[1:]:
+        after = ShownValue.build(facts.find_value(facts.common_daemon, planned))
     if facts.origin != "unknown":
         before = ShownValue("default", facts.value) if facts.origin == "default" else ShownValue.build(facts.value)
     # The file has the new value, but a daemon that started before the file changed may still use another.
-    if replace(leaf, before=before, after=after).is_unchanged and list_outdated_readers(facts):
+    if replace(leaf, before=before, after=after).is_unchanged and list_outdated_daemons(facts):
         before = _UNKNOWN
     if contains_mask(
         [leaf.before.value, after.value, *(masker.mask(leaf.key, side.value) for side in (before, after))]

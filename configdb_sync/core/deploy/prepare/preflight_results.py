@@ -16,7 +16,7 @@ from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
-from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_readers, list_outdated_readers
+from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_daemons, list_outdated_daemons
 from configdb_sync.core.overrides.cinder_backends import find_wrong_section
 from configdb_sync.core.overrides.option_validation import (
     collect_warnings,
@@ -184,7 +184,7 @@ def _has_texts(facts: OptionFacts, texts: OptionTexts) -> bool:
 
 def _is_in_use(facts: OptionFacts, texts: OptionTexts) -> bool:
     is_readable = facts.file is not None and not facts.file.problems
-    return is_readable and _has_texts(facts, texts) and not list_outdated_readers(facts)
+    return is_readable and _has_texts(facts, texts) and not list_outdated_daemons(facts)
 
 
 def _find_keys_in_use(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
@@ -280,27 +280,27 @@ def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
     written_types = {
         option.resource_type for option in facts if option not in texts or not _has_texts(facts[option], texts[option])
     }
-    readers = []
+    daemons = []
     for option, entry in facts.items():
         # Lines that an earlier batch left unchecked are restored and written again, even if they have the new value.
         is_written = option.resource_type in written_types or changes.condition.has_unchecked_lines
-        readers += list_deciding_readers(entry) if is_written else list_outdated_readers(entry)
+        daemons += list_deciding_daemons(entry) if is_written else list_outdated_daemons(entry)
     changes = replace(
         changes,
         kept_options=changes.kept_options.intersection(texts),
-        restarts=tuple(sorted({reader.name for reader in readers})),
-        idle_agents=frozenset(reader.name for reader in readers if reader.is_idle),
-        unused_options=frozenset(option for option, entry in facts.items() if entry.file and not entry.readers),
+        restarts=tuple(sorted({daemon.name for daemon in daemons})),
+        idle_agents=frozenset(daemon.name for daemon in daemons if daemon.is_idle),
+        unused_options=frozenset(option for option, entry in facts.items() if entry.file and not entry.daemons),
     )
     return _update_direct_obstacle(changes)
 
 
 def _describe_other_file_changes(facts: NodeFacts, restarts: Collection[str]) -> list[str]:
     """Return a note for each file that was modified after its daemon started, if that daemon will be restarted."""
-    readers = (reader for entry in facts.values() for reader in entry.readers if reader.name in restarts)
+    daemons = (daemon for entry in facts.values() for daemon in entry.daemons if daemon.name in restarts)
     return [
         sanitize_line(f"{path} has changed since its service started, so the restart also applies those edits")
-        for path in sorted({path for reader in readers for path in reader.changed_paths})
+        for path in sorted({path for daemon in daemons for path in daemon.changed_paths})
     ]
 
 

@@ -22,7 +22,7 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     warnings += _warn_about_outages(nodes)
     if not plan.is_noop:
         warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
-        warnings += _warn_about_stopped_readers(plan, nodes)
+        warnings += _warn_about_stopped_daemons(plan, nodes)
     elif plan.batches:
         warnings.append(f"a noop run does not show changes to the values that Fuel's {GLOBALS_TASK} task computes")
     return warnings
@@ -68,7 +68,7 @@ def _warn_about_deferred_restarts(plan: RolloutPlan, nodes: Sequence[NodeChanges
         )
 
 
-def _warn_about_stopped_readers(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
+def _warn_about_stopped_daemons(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
     direct_ids = {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
     lines = []
     for changes in nodes:

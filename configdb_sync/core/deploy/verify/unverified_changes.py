@@ -47,14 +47,14 @@ def list_unverified_keys(node: TrackedNode) -> list[UnverifiedKey]:
     for entry in () if node.is_new else node.keys:
         known = known_keys.get(entry.key)
         if entry.is_unverified and (known is None or known.digest != entry.digest):
-            keys.append(UnverifiedKey(entry.key, entry.digest, _list_readers(entry)))
+            keys.append(UnverifiedKey(entry.key, entry.digest, _list_programs(entry)))
         elif known and (entry.is_unverified or entry.dropped_options):
             # Fuel never removes an option from its file, so a daemon can still read a value that was unset or blocked.
             keys.append(known)
     return keys
 
 
-def _list_readers(entry: KeyDeployment) -> frozenset[str] | None:
+def _list_programs(entry: KeyDeployment) -> frozenset[str] | None:
     options = entry.options | entry.dropped_options
     if not options or any(option.resource_type not in OPTION_FILES for option in options):
         return None

@@ -168,7 +168,7 @@ def read(request):
             "own": describe_file(file["path"], file, is_written=True),
             "changed_at": read_change_time(file["path"]),
             "others": list(describe_other_files(file, readers)),
-            "readers": [describe_reader(reader, request["layout"]) for reader in readers],
+            "daemons": [describe_reader(reader, request["layout"]) for reader in readers],
             "unsupervised": sorted({entry.program for entry in unsupervised}.intersection(file["programs"])),
             "originals": {
                 title: read_copy(copy).list_texts(title) for title, copy in copies.items() if os.path.exists(copy)
