@@ -18,6 +18,8 @@ import bootstrap
 import click
 import peers
 import pytest
+from conda_packages import CondaError
+from pip_directory import PipError
 
 from configdb_sync.api.wiring.sources import load_bus_settings
 from configdb_sync.basics.common.exit_codes import get_exit_code
@@ -26,6 +28,7 @@ from configdb_sync.errors import ConfigDBSyncError
 from tests.lab import laboratory
 from tests.lab.cloud import DESCRIPTION, run_cloud
 from tests.lab.tour import run_tour
+from tests.peers.node_python import ensure_node_python
 from tests.support.simulator.runner import build_node_trees, run_simulator
 
 _STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
@@ -85,13 +88,16 @@ def lab(
 
 
 def _install_peers(*names: str) -> None:
+    click.echo("Installing RabbitMQ, MCollective and other tools from Debian, if they are missing...")
     peers.install(names)
     if reason := laboratory.find_missing_prerequisite():
         pytest.skip(reason)
 
 
 def _show_cloud(*, tour: bool, debug: bool) -> None:
-    _install_peers("mcollective", "containers")
+    _install_peers("mcollective", "containers", "curl")
+    click.echo("Installing the nodes' Python 2.7 from conda-forge and oslo.config from PyPI, if they are missing...")
+    ensure_node_python()
     click.echo("Starting RabbitMQ and three nodes...")
     with run_cloud("debug" if debug else "info") as cloud:
         click.echo(DESCRIPTION)
@@ -120,11 +126,13 @@ def main() -> None:
     except ConfigDBSyncError as error:
         click.echo(f"script/lab: {error}", err=True)
         sys.exit(get_exit_code(error))
+    except (CondaError, PipError) as error:
+        sys.exit(f"script/lab: {error}\nThe first run needs access to conda-forge and PyPI. Later runs work offline.")
     except pytest.skip.Exception as error:
         # The lab is built from the tests' peers, which report in this way that the machine cannot run them.
         sys.exit(
             f"script/lab: {error}\nIt needs root on an x86_64 Debian, and a container must be privileged."
-            " script/demo has no such requirements."
+            " The first run also needs access to Debian's archive. script/demo needs neither root nor these programs."
         )
 
 

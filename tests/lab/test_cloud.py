@@ -12,10 +12,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from unittest import mock
 
 import psutil
 import pytest
 from click.testing import CliRunner
+from conda_packages import CondaError
+from pip_directory import PipError
 
 from tests.fuel.nodes.shell import wrap_program
 from tests.lab import __main__ as lab_command
@@ -65,7 +68,7 @@ def is_alive(process: psutil.Process) -> bool:
 
 @pytest.fixture
 def host_etc(
-    needs_mcollective: None, needs_containers: None, needs_node_python: None, tmp_path: Path
+    needs_mcollective: None, needs_containers: None, needs_node_python: None, needs_curl: None, tmp_path: Path
 ) -> Iterator[Path]:
     """The ``/etc`` of a host whose own Nova and Hiera files are behind links. The test must not change them."""
     if reason := find_missing_prerequisite():
@@ -110,6 +113,11 @@ def test_tour_shows_a_sync_a_rollout_a_rollback_and_a_revert(host_etc: Path) -> 
     expected_lines = (
         "$ upload_data_to_configdb --env 1",
         "Synced environment 1: 3 nodes, 9 documents uploaded...",
+        "  debug: false",
+        "$ curl ... PUT ...",
+        "Synced environment 1...: 3 nodes, 0 documents uploaded, 1 file written...",
+        "  debug: true",
+        "On node 2, nova-compute is running with debug = True",
         "admin  ACTIVE...",
         "      8.0 -> 4 (node 1)",
         "      0.0 (default) -> 4 (node 3)",
@@ -121,7 +129,7 @@ def test_tour_shows_a_sync_a_rollout_a_rollback_and_a_revert(host_etc: Path) -> 
         "...byte for byte...",
     )
     assert find_missing_line(expected_lines, output) is None, output
-    readme_commands = re.findall(r"(?m)^\$ .*", (ROOT / "README.md").read_text(encoding="utf-8"))
+    readme_commands = re.findall(r"(?m)^\$ configdb-sync .*", (ROOT / "README.md").read_text(encoding="utf-8"))
     assert all(command in output for command in readme_commands[:2])
     assert not lab.directory.exists()
 
@@ -182,6 +190,20 @@ def test_lab_asks_for_root_before_it_installs_anything(tmp_path: Path) -> None:
     process = run_script_without_installer(tmp_path, "lab", "--tour")
     assert process.returncode == 2
     assert "needs root" in process.stderr
+
+
+@pytest.mark.parametrize("error", [CondaError("no route"), PipError("no route")], ids=["conda-forge", "PyPI"])
+def test_offline_lab_says_what_it_needs_and_starts_nothing(
+    error: Exception, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(lab_command, "_install_peers", mock.Mock())
+    monkeypatch.setattr(lab_command, "ensure_node_python", mock.Mock(side_effect=error))
+    monkeypatch.setattr(signal, "signal", mock.Mock())
+    monkeypatch.setattr(sys, "argv", ["lab"])
+    monkeypatch.delattr(lab_command, "run_cloud")
+    with pytest.raises(SystemExit, match=r"no route\nThe first run needs access to conda-forge and PyPI"):
+        lab_command.main()
+    assert "Starting" not in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("options", ["--env 2", "--fault 1=silent", "--tour --simulate 3", "--debug --simulate 3"])
