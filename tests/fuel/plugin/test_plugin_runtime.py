@@ -23,6 +23,14 @@ def test_cpython_lock_file_pins_exact_builds() -> None:
     assert "://" not in cpython.LOCK_FILE.read_text()
 
 
+def test_bundled_openssl_is_the_long_term_series() -> None:
+    """Without the spec, ``script/lock`` would choose the newest series, which is supported for only 13 months."""
+    lock = json.loads(cpython.LOCK_FILE.read_text())
+    versions = {package["name"]: package["version"] for package in lock["packages"]}
+    assert "openssl 3.5.*" in lock["specs"]
+    assert versions["openssl"].startswith("3.5.")
+
+
 def test_bytecode_is_removed_except_in_hidden_directories(tmp_path: Path) -> None:
     for name in ("a/b/__pycache__/c.pyc", "__pycache__/d.pyc", ".venv/__pycache__/e.pyc", "a/b/f.py"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
