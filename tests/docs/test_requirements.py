@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/reference/requirements.md"
+PAGE = ROOT / "docs/design/requirements.md"
 DIRECTORIES = ("configdb_sync", "tests", "docs", "deployment_scripts")
 SUFFIXES = {".py", ".md", ".rb", ".sh", ".yaml", ".toml", ".txt", ".j2", ".html", ".conf"}
 ID = re.compile(r"(?<![\w%/.#+:-])(?:[UTSRF]\d\d?|[BYW]\d\d|(?:BUS|YAML|RUN|FILE|PATH)-\d\d)(?!\w|:\d)")
