@@ -48,18 +48,14 @@ def build_page_parameter(page: Path) -> object:
 
 
 def list_commands_in_reading_order(page: Path) -> list[Command]:
-    """Return a page's commands after those that a reader has run before: the README's, and then the tutorial's.
-
-    Of the tutorial, only its last section matters to other pages, and only if they send the reader there.
-    """
+    """Return a page's commands, after those of the tutorial's last section if the page sends the reader there."""
     text = page.read_text(encoding="utf-8")
-    commands = parse_commands((ROOT / "README.md").read_text(encoding="utf-8").partition("## Use it")[2])
+    commands = []
     if "tutorial.md#start-over" in text:
         commands += parse_commands(
             (ROOT / "docs/tutorial.md").read_text(encoding="utf-8").partition("## Start over")[2]
         )
-    commands += parse_commands(text)
-    return [command for command in commands if not command.text.startswith("export PATH=")]
+    return commands + parse_commands(text)
 
 
 @pytest.fixture
