@@ -7,6 +7,7 @@ import os
 import signal
 import threading
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from datetime import datetime
 from itertools import starmap
 from typing import Self
@@ -21,7 +22,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyedOutput
-from configdb_sync.cli.help import command, replace_parameter_names_in_error
+from configdb_sync.cli.help import command, replace_parameter_names, replace_parameter_names_in_error
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
     selection_options,
@@ -438,6 +439,7 @@ def deploy(
         plan = env.plan_rollout(
             node=node, role=role, redeploy=redeploy, retry=retry, batch=batch, together=together, noop=noop
         )
+        plan = _replace_parameter_names_in_plan(plan)
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
         else:
@@ -446,7 +448,7 @@ def deploy(
 
     def confirm(plan: RolloutPlan) -> bool:
         # The prompt must always appear together with the plan, even if standard output is redirected.
-        show_escaped_lines(render_rollout_plan(plan), err=not (is_text and yes))
+        show_escaped_lines(render_rollout_plan(_replace_parameter_names_in_plan(plan)), err=not (is_text and yes))
         if yes:
             return True
         signals.uninstall()  # No batch is in progress, and the prompt does not check for stop requests.
@@ -500,3 +502,12 @@ def deploy(
     else:
         show_json_with_hints(RolloutReportOutput.from_report(report), env.id)
     return report.exit_code
+
+
+def _replace_parameter_names_in_plan(plan: RolloutPlan) -> RolloutPlan:
+    """Return a plan whose messages name the command's options instead of the Python API's parameters."""
+    return replace(
+        plan,
+        warnings=tuple(map(replace_parameter_names, plan.warnings)),
+        errors=tuple(map(replace_parameter_names, plan.errors)),
+    )

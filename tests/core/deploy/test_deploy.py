@@ -217,6 +217,8 @@ def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> N
     with pytest.raises(UndeployedChangesError, match="`fuel2 env deploy 5`"):
         fuel.env.deploy()
     assert "not deployed" in fuel.env.plan_rollout().warnings[0]
+    for output_format in ("text", "json"):
+        assert "--allow-saved-changes" in fuel.cloud.cli("deploy", "--dry-run", "--format", output_format).out
     fuel.nailgun.cluster["changes"] = []
     fuel.engine.add_transaction("verify_networks", "running")
     with pytest.raises(BusyError):
