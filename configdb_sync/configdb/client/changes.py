@@ -38,7 +38,8 @@ def require_environment(client: ConfigDBClient, env_id: int) -> StoredEnvironmen
         environment_ids = sorted(other.id for other in client.list_environments())
         raise UnknownNameError(
             f"environment {env_id} does not exist in ConfigDB {client.base_url.removesuffix(':')}",
-            hint=f"check --env and --configdb; existing environments: {', '.join(map(str, environment_ids)) or 'none'}",
+            hint=f"check --env and --configdb; existing environments: {', '.join(map(str, environment_ids)) or 'none'}."
+            " A sync creates the environment; before its first deployment, sync it with --from nailgun",
         )
     return environment
 
