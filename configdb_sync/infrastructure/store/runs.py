@@ -539,3 +539,11 @@ class RunStore:
         for name in ("started", "finished"):
             values[name] = None if values[name] is None else datetime.fromtimestamp(values[name], UTC)
         return StoredRun(**values)
+
+
+def detach_runs_from_deployments(database: Database) -> None:
+    """Forget in which Fuel deployments the stored stages ran, because the database was restored from a backup.
+
+    The backup lacks the stages of later deployments, which would otherwise appear to have been skipped (F10).
+    """
+    database.write(lambda connection: connection.execute(sa.update(RUNS).values(deployment=None)))

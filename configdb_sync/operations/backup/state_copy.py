@@ -30,6 +30,7 @@ from configdb_sync.infrastructure.store.engine import format_hosts, parse_databa
 from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
 from configdb_sync.infrastructure.store.lease import acquire_file_lock
 from configdb_sync.infrastructure.store.records import mark_records_restored
+from configdb_sync.infrastructure.store.runs import detach_runs_from_deployments
 from configdb_sync.infrastructure.store.sqlite_files import LOCK_SUFFIX, add_suffix, build_sqlite_url, has_database
 from configdb_sync.infrastructure.store.sync_states import mark_all_unchecked
 from configdb_sync.infrastructure.store.tracked_nodes import list_tracked_environments
@@ -267,6 +268,7 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
                     mark_records_restored(database)
                 if kind is STATE_DATABASE:
                     mark_all_unchecked(database)
+                    detach_runs_from_deployments(database)
                     for environment_id in list_tracked_environments(database):
                         DeploymentTracker(database, environment_id).mark_restored()
         except DamagedDatabaseError as error:

@@ -83,6 +83,24 @@ def test_fuels_deployment_without_a_stage_deploys_no_key_and_is_reported(fuel: F
     assert "stage-missed" not in fuel.cloud.cli("watch", "--last").out
 
 
+@pytest.mark.slow
+def test_deployment_after_a_backup_is_not_reported_as_missed_once_it_is_restored(
+    fuel: FuelCloud, tmp_path: Path
+) -> None:
+    """The backup cannot have that deployment's stages. Later deployments are checked again."""
+    fuel.engine.deploy_changes()
+    assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tgz").code == ExitCode.OK
+    fuel.engine.deploy_changes(force=True)
+    fuel.cloud.close()
+    assert fuel.cloud.cli("admin", "restore", tmp_path / "backup.tgz", "--replace").code == ExitCode.OK
+    fuel.cloud.sync()
+    status = fuel.cloud.cli("status")
+    assert ("ACTIVE" in status.out, "Fuel reports success" in status.err) == (True, False)
+
+    deploy_without_stages(fuel)
+    assert "Fuel reports success" in fuel.cloud.cli("status").err
+
+
 def deploy_without_stages(fuel: FuelCloud) -> None:
     with lose_stages(fuel, *Stage):
         fuel.engine.deploy_changes(force=True)
