@@ -334,7 +334,7 @@ def _guess_flag(flag: str, options: dict[str, click.Option]) -> list[str]:
     for replacement, synonyms in _FLAG_SYNONYMS.items():
         if flag in synonyms.split() and replacement.split()[0] in options:
             return replacement.split()
-    long_names = [name.removeprefix("--") for name in options if name.startswith("--")]
+    long_names = [name.removeprefix("--") for name in options if name.startswith("--") and not options[name].hidden]
     typed_name = flag.lstrip("-")
     for name, similarity in find_similar_names(typed_name, long_names).items():
         # One wrong letter in a short name is a typing error, but --sync does not mean --since.
