@@ -26,7 +26,6 @@ from rich.console import Console
 from rich.text import Text
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
@@ -42,9 +41,6 @@ NODES = "nodes"
 WIDTH = 96
 TENANT = "blue"
 HTTP_TIMEOUT_SECONDS = 120
-IDENTITY_KEYS = {"uid", "deployment_id", "fqdn", "hostname", "role"}
-"""Keys that the demo must not override, because they identify a node."""
-WORD = re.compile(r"[\w.-]+")
 
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
@@ -240,28 +236,25 @@ def read_node_facts(node: NodeSnapshot) -> NodeFacts:
         raise DemoError(f"node {node.node_id}: {error}") from error
 
 
-def choose_override(facts: NodeFacts) -> tuple[str, Json]:
-    """Return a top-level key of a node's base files that is safe to print, and a different value for it.
+def choose_override(node: NodeSnapshot, facts: NodeFacts) -> tuple[str, bool]:
+    """Return a top-level key of a node's base files and a different value for it, or else a new key and True.
 
-    Fuel's ``debug`` is preferred. It is also the result if the files have no suitable key, and is then a new key.
+    Only booleans are chosen, because any other value could be a secret, which the demo would print. Fuel's ``debug`` is
+    preferred. A key is skipped if a file that Fuel does not generate may contain it, because that file could hide it.
     """
+    fuel_files = {*detect_layout(node.files).base_files, "globals.yaml"}
+    other_text = b"\n".join(file.content for path, file in node.files.items() if path not in fuel_files)
     for key in sorted(facts.scope, key=lambda name: (name != "debug", name)):
-        value = facts.scope[key]
-        if key in IDENTITY_KEYS or not key.isidentifier() or is_secret_path((key,)):
-            continue
-        if isinstance(value, bool):
-            return key, not value
-        if isinstance(value, int):
-            return key, value + 1
-        if isinstance(value, str) and WORD.fullmatch(value):
-            return key, f"{value}-demo"
-    return "demo_debug" if "debug" in facts.scope else "debug", True
+        is_printable = isinstance(facts.scope[key], bool) and key.isidentifier() and not is_secret_path((key,))
+        if is_printable and not re.search(rf"\b{key}\b".encode(), other_text):
+            return key, not facts.scope[key]
+    return "demo_flag", True
 
 
 def show_changed_lines(session: Session, key: str, old_files: Mapping[str, bytes]) -> None:
     """Print the lines of a key that differ from ``old_files``. Raises ``DemoError`` if there are none."""
     # Other lines are omitted, because they may contain secrets.
-    key_line = re.compile(rf"""[-+] *["']?{key}["']?: ["']?{WORD.pattern}["']?,? *(?:#.*)?""")
+    key_line = re.compile(rf"""[-+] *["']?{key}["']?: \w+,? *(?:#.*)?\s*""")
     report = []
     for name, content in read_files(session.nodes).items():
         old_lines, new_lines = (
@@ -349,16 +342,22 @@ def run_demo(session: Session, source: Path) -> None:
         facts_by_id, key=lambda candidate: not Node.from_facts(facts_by_id[candidate], ()).has_role("compute")
     )
     facts = facts_by_id[node_id]
-    key, value = choose_override(facts)
-    original_files = read_files(session.nodes)
+    key, value = choose_override(read_node(session, node_id), facts)
     session.print_paragraph(INTRODUCTION.format(source=source.relative_to(ROOT) if source == EXAMPLE else source))
+    for other_id, other_facts in facts_by_id.items():
+        if other_facts.environment != facts.environment:
+            session.print_paragraph(
+                f"Node {other_id} is left out, because it is not in environment {facts.environment}."
+            )
+            shutil.rmtree(session.nodes / f"node-{other_id}")
+    original_files = read_files(session.nodes)
 
     session.print_heading("1. Upload the nodes' settings")
     environment = str(facts.environment)
     session.run_command("configdb-sync", "sync", "--env", environment, "--from", NODES, summary_only=True)
 
     session.print_heading(f"2. Override a key on node {node_id}, and write it to the node's files")
-    assignment = f"{key}={value if isinstance(value, str) else json.dumps(value)}"
+    assignment = f"{key}={json.dumps(value)}"
     new_key_flags = () if key in facts.scope else ("--new-key",)
     session.run_command("configdb-sync", "override", "set", assignment, "--node", node_id, *new_key_flags)
     session.run_command("configdb-sync", "sync", summary_only=True)

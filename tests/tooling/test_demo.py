@@ -64,7 +64,7 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     def find_lines(pattern: str) -> list[str]:
         return re.findall(f"^{pattern}$", result.stdout, flags=re.MULTILINE)
 
-    node_count = len(list(source.glob("node-*")))
+    node_count = len(list(source.glob("node-*"))) - result.stdout.count(" is left out")
     first, *later = find_lines(rf"Synced environment .*: {node_count} nodes?, .* (\d+) files? written in .*")
     assert first == "0"
     assert later[:3] == [later[0]] * 3 != ["0"] * 3
@@ -102,36 +102,43 @@ def test_demo_resolves_absolute_links(tmp_path: Path) -> None:
         link.unlink()
         link.symlink_to("/etc/astute.yaml")
     (source / "node-2/etc/hiera/plugins").mkdir()
-    (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("debug: false\n", encoding="utf-8")
+    (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("syslog: {}\n", encoding="utf-8")
     output = assert_demo_is_accurate(source, tmp_path / "scratch", "--manifests", ROOT / "examples/modules")
     assert "may be read by" in output
 
 
+IDS = "uid: 5\ndeployment_id: 2\n"
+TREES = {
+    "smallest": ({"5/astute": IDS}, "demo_flag=true"),
+    "copy-of-a-secret": ({"5/astute": IDS + "login: CANARY\ndb: {password: CANARY}\n"}, "demo_flag=true"),
+    "already-on": ({"5/astute": IDS + "roles: [web]\r\ndebug: yes # on\r\n"}, "debug=false"),
+    "hidden-key-and-two-environments": (
+        {
+            "5/astute": IDS + "debug: false\nverbose: false\n",
+            "5/override/common": "debug: true\n",
+            "6/astute": "uid: 6\ndeployment_id: 3\n",
+        },
+        "verbose=true",
+    ),
+    "fuel-10-as-json": (
+        {"5/node": '{"uid": "5", "db_password": "CANARY", "ssl": true}\n', "5/cluster": "deployment_id: 2\n"},
+        "ssl=false",
+    ),
+}
+"""The files by node ID and data source, and the override that the demo should choose for them."""
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("files", "assignment"),
-    [
-        pytest.param({"astute": "uid: 5\ndeployment_id: 2\n"}, "debug=true", id="smallest"),
-        pytest.param(
-            {"astute": "uid: 5\ndeployment_id: 2\nroles: [web]\nadmin_password: CANARY\nntp: pool\n", "site": "a: 1\n"},
-            "ntp=pool-demo",
-            id="other-keys",
-        ),
-        pytest.param(
-            {"node": '{"uid": "5", "db_password": "CANARY", "workers": 4}\n', "cluster": "deployment_id: 2\n"},
-            "workers=5",
-            id="fuel-10-as-json",
-        ),
-        pytest.param({"astute": "uid: 5\ndeployment_id: 2\ndebug: true # on\n"}, "debug=false", id="already-on"),
-    ],
-)
-@pytest.mark.sample("smallest", "fuel-10-as-json")
-def test_demo_chooses_a_node_and_a_key_from_the_tree(tmp_path: Path, files: dict[str, str], assignment: str) -> None:
+@pytest.mark.parametrize("name", TREES)
+@pytest.mark.sample("copy-of-a-secret", "hidden-*", "fuel-10-as-json")
+def test_demo_chooses_a_node_and_a_key_from_the_tree(tmp_path: Path, name: str) -> None:
     """F11: the demo needs no particular role, key or manifests."""
-    hiera_dir = tmp_path / "cloud/node-5/etc/hiera"
-    hiera_dir.mkdir(parents=True)
-    for name, text in files.items():
-        (hiera_dir / f"{name}.yaml").write_text(text, encoding="utf-8")
+    files, assignment = TREES[name]
+    for address, text in files.items():
+        node_id, _, data_source = address.partition("/")
+        path = tmp_path / f"cloud/node-{node_id}/etc/hiera/{data_source}.yaml"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text, encoding="utf-8")
     output = assert_demo_is_accurate(tmp_path / "cloud", tmp_path / "scratch")
     assert f"override set {assignment} --node 5" in output
     assert "CANARY" not in output
