@@ -23,7 +23,7 @@ set xrange [0:*]
 set yrange [0:*]
 set offsets 0, 0, 20, 0
 set grid
-set key left center
+set key at graph 0.01, 0.9 left top Left reverse
 """
 
 
