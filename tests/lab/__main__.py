@@ -87,8 +87,13 @@ def lab(
         run_simulator(running_lab.build_settings(), trees, faults)
 
 
+def _report_progress(message: str) -> None:
+    """Write to stderr, because scripts read the simulator's address from the first line of stdout."""
+    click.echo(message, err=True)
+
+
 def _install_peers(*names: str) -> None:
-    click.echo("Installing RabbitMQ, MCollective and other tools from Debian, if they are missing...")
+    _report_progress("Installing RabbitMQ, MCollective and other tools from Debian, if they are missing...")
     peers.install(names)
     if reason := laboratory.find_missing_prerequisite():
         pytest.skip(reason)
@@ -96,9 +101,9 @@ def _install_peers(*names: str) -> None:
 
 def _show_cloud(*, tour: bool, debug: bool) -> None:
     _install_peers("mcollective", "containers", "curl")
-    click.echo("Installing the nodes' Python 2.7 from conda-forge and oslo.config from PyPI, if they are missing...")
+    _report_progress("Installing the nodes' Python 2.7 from conda-forge and oslo.config from PyPI, if missing...")
     ensure_node_python()
-    click.echo("Starting RabbitMQ and three nodes...")
+    _report_progress("Starting RabbitMQ and three nodes...")
     with run_cloud("debug" if debug else "info") as cloud:
         click.echo(DESCRIPTION)
         if tour:
