@@ -89,7 +89,8 @@ def test_commands_on_a_page_print_the_documented_output(
         elif match := re.fullmatch(r"configdb-sync serve tenants --(admin|public) \S+ &", command.text):
             server_url = servers.enter_context(run_tenant_endpoint(match[1], environ))
         elif match := re.fullmatch(r"export (\w+)=(\S+)", command.text):
-            environ[match[1]] = DOCUMENTED_SERVER_URL.sub(server_url, match[2])
+            expanded_value = run_in_shell(f"printf %s {match[2]}", environ).out
+            environ[match[1]] = DOCUMENTED_SERVER_URL.sub(server_url, expanded_value)
         elif not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
             assert_documented_output(command, run_in_shell(command.text, environ))
         else:
