@@ -26,7 +26,7 @@ from typing import TypeAlias
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.inventory.keys import is_overlapping, is_prefix
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -74,6 +74,12 @@ class NodeOverrides:
         digests = {(entry.key, digest) for entry in entries for digest in entry.raw_digests}
         raw = [raw for raw in data.visible_raw if (raw.key, compute_digest(raw.value)) in digests]
         return cls(data.node, sorted(rules, key=lambda rule: rule.precedence), raw)
+
+    def add(self, override: Override) -> NodeOverrides:
+        """Return a copy of these overrides that includes one more."""
+        if isinstance(override, Rule):
+            return replace(self, rules=sorted([*self.rules, override], key=lambda rule: rule.precedence))
+        return replace(self, raw=[*self.raw, override])
 
     def list_deciding(self, key: KeyPath) -> list[Override]:
         """Return the overrides that determine a key's value.
@@ -217,7 +223,7 @@ def find_blocked_changes(data: NodeData, rule_set: RuleSet, now: datetime) -> Bl
         values |= dict.fromkeys(new_values, attempt)
         keys |= {value.key: attempt for value in attempt.values} | {override.key: attempt for override in setters}
         raw |= {override.address: attempt for override in setters if isinstance(override, RawOverride)}
-    for override, attempt in _find_uncovered_overrides(desired, stable, rule_set.attempts, keys):
+    for override, attempt in _find_uncovered_overrides(data, desired, stable, rule_set, keys):
         keys.setdefault(override.key, attempt)
         if isinstance(override, RawOverride):
             raw.setdefault(override.address, attempt)
@@ -253,21 +259,59 @@ def describe_unstoppable(address: RawAddress) -> str:
 
 
 def _find_uncovered_overrides(
-    desired: NodeOverrides, stable: NodeOverrides, attempts: Sequence[Attempt], keys: Mapping[KeyPath, Attempt]
+    data: NodeData, desired: NodeOverrides, stable: NodeOverrides, rule_set: RuleSet, keys: Mapping[KeyPath, Attempt]
 ) -> list[tuple[Override, Attempt]]:
-    """Return the new overrides that would set an attempted value in place of the rules on the blocked ``keys``.
+    """Return the new overrides that would reach a node in place of the rules on the blocked ``keys``.
 
-    For example, a blocked rule may hide a raw override that has the same bad value. Blocking only the rule would let
-    the raw override reach the node.
+    For example, a blocked rule may hide a raw override. Blocking only the rule would let the raw override reach the
+    node. No rollout would hold it back, because attempts record only the values that take precedence.
     """
     overrides: list[Override] = [raw for raw in desired.raw if raw not in stable.raw]
     overrides += [rule for rule in desired.rules if rule.key not in keys and rule not in stable.rules]
+    kept_rules = [rule for rule in stable.rules if rule.key in keys or rule in desired.rules]
+    kept = replace(stable, rules=kept_rules)
     uncovered = []
     for override in overrides:
-        cause = next((attempt for key, attempt in keys.items() if is_overlapping(key, override.key)), None)
-        if cause and any(value.is_partly_set_by(override) for attempt in attempts for value in attempt.values):
-            uncovered.append((override, cause))
+        blocked_keys = [key for key in keys if is_overlapping(key, override.key)]
+        if not blocked_keys:
+            continue
+        shared_keys = (max(key, override.key, key=len) for key in blocked_keys)
+        is_hidden_change = any(
+            _changes_value(data, stable, override, key)
+            for key in shared_keys
+            if override not in desired.list_deciding(key) and override in kept.add(override).list_deciding(key)
+        )
+        is_attempted = any(value.is_partly_set_by(override) for entry in rule_set.attempts for value in entry.values)
+        if is_attempted or (is_hidden_change and _can_keep_previous_value(data, rule_set, override)):
+            uncovered.append((override, keys[blocked_keys[0]]))
     return uncovered
+
+
+def _can_keep_previous_value(data: NodeData, rule_set: RuleSet, override: Override) -> bool:
+    """Return whether blocking an override leaves the node with its previous value.
+
+    It does not if another tool has just replaced a stable raw override, whose value is not in the rules document.
+    """
+    if isinstance(override, Rule):
+        return True
+    entry = rule_set.get_stable(data.node).get(override.key)
+    return find_covering_block(data, override) is not ABSENT and not (entry and find_lost_digests(data, entry))
+
+
+def find_lost_digests(data: NodeData, entry: StableOverrides) -> set[str]:
+    """Return the digests of the raw overrides in ``entry`` that have since been replaced or removed."""
+    return set(entry.raw_digests) - {compute_digest(raw.value) for raw in data.visible_raw if raw.key == entry.key}
+
+
+def _changes_value(data: NodeData, stable: NodeOverrides, override: Override, key: KeyPath) -> bool:
+    """Return whether an override changes a node's previous value of ``key``, which is its key or lies inside it."""
+    if key[0] == CONFIGURATION_KEY and get_value(override.target, key[len(override.key) :]) is ABSENT:
+        return False  # Service options are merged, so a mapping that omits an option does not remove it.
+    new_leaf = AttemptedLeaf.from_override(key, override)
+    if deciding := stable.list_deciding(key):
+        return new_leaf != AttemptedLeaf.from_override(key, deciding[-1])
+    base_values = (get_value(data.values, (source, *key)) for source in data.hierarchy)
+    return new_leaf != AttemptedLeaf.build(key, next((value for value in base_values if value is not ABSENT), ABSENT))
 
 
 def describe_cause(attempt: Attempt) -> str:

@@ -69,7 +69,7 @@ class VersionFinder:
         for rules in rule_states:
             yield _render_version(data, key, rules)
         without_raw = replace(data, raw=())
-        for rule in self._iter_former_raw_overrides(data, key):
+        for rule in self.iter_former_raw_overrides(data, key):
             yield _render_version(without_raw, key, [rule])
         for rules in (*rule_states, ()) if data.raw else [()]:
             yield _render_version(without_raw, key, rules)
@@ -97,7 +97,7 @@ class VersionFinder:
             self._states_by_key[key] = states
         return self._states_by_key[key]
 
-    def _iter_former_raw_overrides(self, data: NodeData, key: KeyPath) -> Iterator[Rule]:
+    def iter_former_raw_overrides(self, data: NodeData, key: KeyPath) -> Iterator[Rule]:
         """Yield the earlier values of the environment's raw overrides, each as the equivalent rule for all nodes."""
         blocks = (block for change in self.rule_set.history for block in change.blocks if block.kind == OVERRIDES)
         addresses = {RawAddress(block.data_source, block.levels, block.key) for block in blocks}

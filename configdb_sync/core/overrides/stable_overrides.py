@@ -23,8 +23,10 @@ from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.blocking import (
     NodeOverrides,
     find_blocked_changes,
+    find_lost_digests,
     is_for_missing_service,
 )
+from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress
 from configdb_sync.core.overrides.override_versions import OverrideVersion, VersionFinder
 from configdb_sync.core.overrides.rules import (
@@ -73,7 +75,7 @@ class StableFinder:
                 # The change is still blocked on some nodes. Keep the existing default, even if other nodes have
                 # deployed the change successfully.
                 defaults = (entry for entry in self.after.stable if entry.key == key and not entry.node_ids)
-                default = next(defaults, StableOverrides(key=key))
+                default = self._restore_lost_raw(self.nodes[0], next(defaults, StableOverrides(key=key)))
             else:
                 default = self._choose_default(key, stable_by_node.values(), attempts)
             node_ids_by_stable = defaultdict(list)
@@ -110,7 +112,7 @@ class StableFinder:
         # A blocked key cannot change, so use the entry in the rules document. It is more reliable than the tracker,
         # whose database may have been lost.
         if key in self._blocked_keys[data.node.id]:
-            return self._get_recorded(data, key)
+            return self._restore_lost_raw(data, self._get_recorded(data, key))
         entry = self.get_entry(data, key)
         if entry is None and not any(is_overlapping(synced.key, key) for synced in data.ledger.synced):
             # In the usual case, the key is overridden for the first time, and the history need not be searched.
@@ -177,6 +179,16 @@ class StableFinder:
         """Yield the versions that have one of the digests, group by group, and the newest first within a group."""
         for digests in filter(None, digest_groups):
             yield from (version for version in self._versions.iter_versions(data, key) if version.digest in digests)
+
+    def _restore_lost_raw(self, data: NodeData, entry: StableOverrides) -> StableOverrides:
+        """Return ``entry`` with an equivalent rule for each of its raw overrides that has since been replaced."""
+        lost_digests = find_lost_digests(data, entry)
+        if not lost_digests:
+            return entry
+        former_rules = self._versions.iter_former_raw_overrides(data, entry.key)
+        restored = {rule: digest for rule in former_rules if (digest := compute_digest(rule.value)) in lost_digests}
+        raw_digests = tuple(digest for digest in entry.raw_digests if digest not in restored.values())
+        return replace(entry, rules=(*restored, *entry.rules), raw_digests=raw_digests)
 
     def _get_recorded(self, data: NodeData, key: KeyPath) -> StableOverrides:
         return self.after.get_stable(data.node).get(key, StableOverrides(key=key))

@@ -131,6 +131,26 @@ def test_block_does_not_uncover_the_same_value_in_a_mapping(computes: MemoryClou
     assert computes.list_values() == [None] * 3
 
 
+def test_block_does_not_uncover_another_value_in_a_mapping(computes: MemoryCloud) -> None:
+    deploy_values(computes, {OPTION: BAD})
+    deploy_values(computes, {"configuration.nova_config": {TITLE: {"value": 5}}})
+    computes.deploy_in_fuel()
+    assert computes.list_values() == [None] * 3
+    assert (deploy_values(computes, {OPTION: None}), computes.list_values()) == (ExitCode.OK, [5] * 3)
+
+
+@pytest.mark.parametrize("previous", [None, 4])
+def test_block_does_not_stop_a_mapping_that_changes_only_other_keys(
+    computes: MemoryCloud, previous: int | None
+) -> None:
+    unchanged = {TITLE: {"value": previous}} if previous else {}
+    deploy_values(computes, {"configuration.nova_config": unchanged or None})
+    deploy_values(computes, {OPTION: BAD})
+    computes.override("configuration.nova_config", {**unchanged, OTHER_TITLE: {"value": 6}}, "123")
+    computes.deploy_in_fuel()
+    assert (computes.list_values(), computes.list_values(OTHER_TITLE)) == ([previous] * 3, [6] * 3)
+
+
 class TestFailedRemoval:
     @pytest.fixture(autouse=True)
     def _fail(self, controllers: MemoryCloud) -> None:
