@@ -223,10 +223,14 @@ def find_blocked_changes(data: NodeData, rule_set: RuleSet, now: datetime) -> Bl
         values |= dict.fromkeys(new_values, attempt)
         keys |= {value.key: attempt for value in attempt.values} | {override.key: attempt for override in setters}
         raw |= {override.address: attempt for override in setters if isinstance(override, RawOverride)}
-    for override, attempt in _find_uncovered_overrides(data, desired, stable, rule_set, keys):
-        keys.setdefault(override.key, attempt)
-        if isinstance(override, RawOverride):
-            raw.setdefault(override.address, attempt)
+    # Blocking an uncovered mapping can uncover what it shadows in turn.
+    key_count = 0
+    while len(keys) > key_count:
+        key_count = len(keys)
+        for override, attempt in _find_uncovered_overrides(data, desired, stable, rule_set, keys):
+            keys.setdefault(override.key, attempt)
+            if isinstance(override, RawOverride):
+                raw.setdefault(override.address, attempt)
     stable_rules = [rule for rule in stable.rules if rule.key in keys]
     unstoppable = frozenset(
         override.address
@@ -305,11 +309,11 @@ def find_lost_digests(data: NodeData, entry: StableOverrides) -> set[str]:
 
 def _changes_value(data: NodeData, stable: NodeOverrides, override: Override, key: KeyPath) -> bool:
     """Return whether an override changes a node's previous value of ``key``, which is its key or lies inside it."""
-    if key[0] == CONFIGURATION_KEY and get_value(override.target, key[len(override.key) :]) is ABSENT:
-        return False  # Service options are merged, so a mapping that omits an option does not remove it.
     new_leaf = AttemptedLeaf.from_override(key, override)
     if deciding := stable.list_deciding(key):
         return new_leaf != AttemptedLeaf.from_override(key, deciding[-1])
+    if key[0] == CONFIGURATION_KEY and get_value(override.target, key[len(override.key) :]) is ABSENT:
+        return False  # Service options are merged, so a mapping that omits an option does not remove Fuel's.
     base_values = (get_value(data.values, (source, *key)) for source in data.hierarchy)
     return new_leaf != AttemptedLeaf.build(key, next((value for value in base_values if value is not ABSENT), ABSENT))
 

@@ -139,6 +139,14 @@ def test_block_does_not_uncover_another_value_in_a_mapping(computes: MemoryCloud
     assert (deploy_values(computes, {OPTION: None}), computes.list_values()) == (ExitCode.OK, [5] * 3)
 
 
+def test_block_does_not_uncover_a_mapping_that_drops_the_deployed_value(computes: MemoryCloud) -> None:
+    deploy_values(computes, {"configuration.nova_config": {TITLE: {"value": 4}}})
+    deploy_values(computes, {OPTION: BAD})
+    old_data = render_nodes(computes)
+    computes.override("configuration.nova_config", {OTHER_TITLE: {"value": 6}}, "123")
+    assert render_nodes(computes) == old_data
+
+
 @pytest.mark.parametrize("previous", [None, 4])
 def test_block_does_not_stop_a_mapping_that_changes_only_other_keys(
     computes: MemoryCloud, previous: int | None

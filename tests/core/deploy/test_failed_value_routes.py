@@ -235,6 +235,18 @@ def test_failure_that_0_1_2_has_stored_keeps_blocking_until_a_retry(fuel: FuelCl
     assert fuel.deploy(retry=True).deployed_ids == ("3", "4")
 
 
+def test_mapping_that_is_blocked_with_a_rule_does_not_uncover_a_third_rule(fuel: FuelCloud) -> None:
+    other_title = "DEFAULT/report_interval"
+    break_nova_with(fuel, BAD)
+    fuel.env.overrides.set(KEY, BAD, node=[2, 3])
+    fuel.env.deploy()
+    mapping = {NEW_OPTION: {"value": 5}, other_title: {"value": 6}}
+    fuel.env.overrides.set("configuration.nova_config", mapping, node=[2, 3])
+    fuel.env.overrides.set(format_option_key(other_title), 7, role="compute")
+    fuel.engine.deploy_changes(force=True)
+    assert {NEW_OPTION, other_title}.isdisjoint(fuel.get_node(3).options)
+
+
 class TestRawOverride:
     def set_raw(self, fuel: FuelCloud, value: int, *scope: str) -> Any:
         block = {"nova_config": {NEW_OPTION: {"value": value}}}
