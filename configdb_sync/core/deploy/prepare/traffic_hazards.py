@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from fnmatch import fnmatchcase
+from functools import cache
 from typing import NamedTuple
 
 from configdb_sync.basics.hiera.option_files import OPTION_TYPE_GLOBS
@@ -39,12 +40,17 @@ class Hazard(NamedTuple):
         Fuel's ``globals`` task computes some keys from other keys. If a computed key is risky, its inputs are risky
         too.
         """
-        inputs = (
-            name
-            for name, patterns in DERIVED_KEYS.items()
-            if any(fnmatchcase(key, pattern) or fnmatchcase(pattern, key) for pattern in patterns for key in self.keys)
-        )
-        return (*self.keys, *inputs)
+        return (*self.keys, *_list_input_keys(self.keys))
+
+
+@cache  # The search compares thousands of pairs, and a rollout builds a plan several times.
+def _list_input_keys(globs: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the keys from which Fuel computes a key that matches one of ``globs``."""
+    return tuple(
+        name
+        for name, patterns in DERIVED_KEYS.items()
+        if any(fnmatchcase(glob, pattern) or fnmatchcase(pattern, glob) for pattern in patterns for glob in globs)
+    )
 
 
 NETWORK_ROLES = ("controller", "neutron")
