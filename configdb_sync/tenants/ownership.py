@@ -130,10 +130,12 @@ def read_owned_definition_ids(
 
     If ``names`` is given, only those data sources are included.
     """
-    statement = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(RESOURCES.c.environment == environment_id)
-    if names is not None:
-        statement = statement.where(RESOURCES.c.name.in_(list(names)))
-    return {row.name: row.definition for row in connection.execute(statement)}
+    statement = _SELECT_DEFINITIONS if names is None else _SELECT_DEFINITIONS.where(RESOURCES.c.name.in_(list(names)))
+    return {row.name: row.definition for row in connection.execute(statement, {"environment": environment_id})}
+
+
+_IN_ENVIRONMENT = RESOURCES.c.environment == sa.bindparam("environment")
+_SELECT_DEFINITIONS = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(_IN_ENVIRONMENT)
 
 
 def _count_resources(connection: Connection, holding_number: int) -> int:
@@ -161,19 +163,16 @@ def set_status(
             ``run_id`` is ignored.
         decided_names: The data sources whose status is the ``sync`` driver's decision, and not another driver's.
     """
-    is_in_updates = sa.and_(RESOURCES.c.environment == environment_id, RESOURCES.c.name.in_(list(updates)))
-    select_owners = (
-        sa.select(HOLDINGS.c.tenant).join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number).where(is_in_updates)
-    )
+    parameters = {"environment": environment_id, "names": list(updates)}
     locked_tenants: dict[int, Tenant] = {}
     # Repeat until all owners are locked: a data source may have been moved while we waited for a lock.
-    while not (owner_numbers := set(transaction.connection.scalars(select_owners))) <= set(locked_tenants):
+    while not (owner_numbers := set(transaction.connection.scalars(_SELECT_OWNERS, parameters))) <= set(locked_tenants):
         locked_tenants = transaction.lock_tenants_by_number(owner_numbers | set(locked_tenants))
     deltas_by_holding: dict[int, StatusCounts] = defaultdict(StatusCounts)
     changed_holdings: set[int] = set()
     status_changes: list[dict[str, object]] = []
     origin_changes: list[dict[str, object]] = []
-    for row in transaction.connection.execute(sa.select(RESOURCES).where(is_in_updates)).all():
+    for row in transaction.connection.execute(_SELECT_RESOURCES, parameters).all():
         resource = parse_resource(row)
         if expected_versions is not None and expected_versions.get(resource.name) != resource.version:
             continue
@@ -202,6 +201,10 @@ def set_status(
     return len(status_changes)
 
 
+_SELECT_RESOURCES = sa.select(RESOURCES).where(_IN_ENVIRONMENT, RESOURCES.c.name.in_(sa.bindparam("names")))
+_SELECT_OWNERS = _SELECT_RESOURCES.join(HOLDINGS, RESOURCES.c.holding == HOLDINGS.c.number).with_only_columns(
+    HOLDINGS.c.tenant
+)
 _UPDATE_ORIGIN = (
     sa.update(RESOURCES)
     .where(RESOURCES.c.number == sa.bindparam("resource_number"))

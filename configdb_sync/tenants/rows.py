@@ -18,7 +18,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock, generate_run_id, to_microseconds
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
 from configdb_sync.tenants.status import (
@@ -271,13 +271,35 @@ def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) ->
     if isinstance(owner, EnvironmentHolding):
         return counted_status
     # A status driver may have reported a worse status for an environment than for any of its data sources.
-    is_worse = HOLDINGS.c.status.in_(list_worse_statuses(owner.counts.status))
-    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == owner.number, IS_LIVE, is_worse)
+    statement = _select_worse_holdings(owner.number, owner.counts.status)
     environment_statuses = [
         (holding.status, truncate_details(f"environment {holding.environment}: {holding.details or 'no details'}"))
-        for holding in map(parse_holding, connection.execute(statement.order_by(HOLDINGS.c.environment)))
+        for holding in map(parse_holding, connection.execute(statement))
     ]
     return select_worst(counted_status, *environment_statuses)
+
+
+@cache_statement
+def _select_worse_holdings(tenant_number: int, status: Status | None) -> sa.Select[Any]:
+    is_worse = HOLDINGS.c.status.in_(list_worse_statuses(status))
+    return (
+        sa.select(HOLDINGS)
+        .where(HOLDINGS.c.tenant == tenant_number, IS_LIVE, is_worse)
+        .order_by(HOLDINGS.c.environment)
+    )
+
+
+@cache_statement
+def _select_details(owner_number: int, *, is_tenant: bool) -> sa.Select[Any]:
+    urgency = sa.case((RESOURCES.c.status == Status.ERROR, 0), (RESOURCES.c.status == Status.BUILD, 1), else_=2)
+    return (
+        sa.select(RESOURCES.c.environment, RESOURCES.c.name, RESOURCES.c.status_details)
+        .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
+        .where((HOLDINGS.c.tenant if is_tenant else HOLDINGS.c.number) == owner_number)
+        .where(RESOURCES.c.status_details.is_not(None))
+        .order_by(urgency, RESOURCES.c.environment, RESOURCES.c.name)
+        .limit(_MAX_EXPLAINED_SOURCES)
+    )
 
 
 def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> str | None:
@@ -285,15 +307,7 @@ def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) 
     if owner.counts.details is None:
         return None
     is_tenant = isinstance(owner, Tenant)
-    urgency = sa.case((RESOURCES.c.status == Status.ERROR, 0), (RESOURCES.c.status == Status.BUILD, 1), else_=2)
-    statement = (
-        sa.select(RESOURCES.c.environment, RESOURCES.c.name, RESOURCES.c.status_details)
-        .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
-        .where((HOLDINGS.c.tenant if is_tenant else HOLDINGS.c.number) == owner.number)
-        .where(RESOURCES.c.status_details.is_not(None))
-        .order_by(urgency, RESOURCES.c.environment, RESOURCES.c.name)
-        .limit(_MAX_EXPLAINED_SOURCES)
-    )
+    statement = _select_details(owner.number, is_tenant=is_tenant)
     names_by_cause = defaultdict(list)
     for environment_id, name, details in connection.execute(statement):
         names_by_cause[environment_id, details].append(name)

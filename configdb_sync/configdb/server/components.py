@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from msgspec import UNSET
-from sqlalchemy import Connection, Row, Table, delete, insert, select, update
+from sqlalchemy import Connection, Executable, Row, Table, delete, insert, select, update
 from sqlalchemy.exc import IntegrityError
 
 from configdb_sync.basics.common.jsonvalues import Json, loads
@@ -35,6 +35,7 @@ from configdb_sync.configdb.server.messages import (
     convert_body,
     no_content_response,
 )
+from configdb_sync.infrastructure.store.database import cache_statement
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
@@ -146,13 +147,19 @@ def _replace_definitions(connection: Connection, component_id: int, definition_i
     connection.execute(update(_DEFINITIONS).where(is_listed).values(component_id=component_id))
 
 
-def _fetch_components(connection: Connection, component_id: int | None = None) -> list[ComponentResponse]:
-    """Return all components, or only the one with ``component_id``, with their definitions."""
+@cache_statement
+def _build_component_queries(component_id: int | None) -> tuple[Executable, Executable]:
     component_query = select(_COMPONENTS).order_by(_COMPONENTS.c.id)
     definition_query = _SELECT_DEFINITIONS.where(_DEFINITIONS.c.component_id.is_not(None))
     if component_id is not None:
         component_query = component_query.where(_COMPONENTS.c.id == component_id)
         definition_query = definition_query.where(_DEFINITIONS.c.component_id == component_id)
+    return component_query, definition_query
+
+
+def _fetch_components(connection: Connection, component_id: int | None = None) -> list[ComponentResponse]:
+    """Return all components, or only the one with ``component_id``, with their definitions."""
+    component_query, definition_query = _build_component_queries(component_id)
     components_by_id = {row.id: ComponentResponse(row.id, row.name, []) for row in connection.execute(component_query)}
     for row in connection.execute(definition_query):
         if row.component_id in components_by_id:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from msgspec import UNSET
-from sqlalchemy import Connection, delete, func, insert, select, update
+from sqlalchemy import Connection, Executable, delete, func, insert, select, update
 
 from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.api_types import (
@@ -24,6 +24,7 @@ from configdb_sync.configdb.server.errors import (
 )
 from configdb_sync.configdb.server.locks import run_catalog_transaction, run_environment_transaction
 from configdb_sync.configdb.server.messages import ConfigDBRequest, convert_body, no_content_response
+from configdb_sync.infrastructure.store.database import cache_statement
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
 _ENVIRONMENTS = schema.environments
@@ -140,7 +141,8 @@ def get_environment(connection: Connection, environment_id: int) -> EnvironmentR
     return environments[0]
 
 
-def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentResponse]:
+@cache_statement
+def _build_environment_queries(environment_id: int | None) -> tuple[Executable, Executable, Executable]:
     id_query = select(_ENVIRONMENTS.c.id).order_by(_ENVIRONMENTS.c.id)
     link_query = select(_LINKS.c.environment_id, _LINKS.c.component_id).order_by(_LINKS.c.component_id)
     level_query = select(_LEVELS.c.environment_id, _LEVELS.c.name).order_by(_LEVELS.c.position)
@@ -148,6 +150,11 @@ def _fetch_environments(connection: Connection, environment_id: int | None = Non
         id_query = id_query.where(_ENVIRONMENTS.c.id == environment_id)
         link_query = link_query.where(_LINKS.c.environment_id == environment_id)
         level_query = level_query.where(_LEVELS.c.environment_id == environment_id)
+    return id_query, link_query, level_query
+
+
+def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentResponse]:
+    id_query, link_query, level_query = _build_environment_queries(environment_id)
     environments_by_id = {row.id: EnvironmentResponse(row.id, [], []) for row in connection.execute(id_query)}
     for link in connection.execute(link_query):
         if link.environment_id in environments_by_id:

@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import DamagedStateError
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.schema import ROLLOUTS
 
 
@@ -137,6 +137,11 @@ class JournalEntry:
         return replace(self, unrestored={**self.unrestored, **unrestored})
 
 
+@cache_statement
+def _select_entry(environment_id: int) -> sa.Select[Any]:
+    return sa.select(ROLLOUTS.c.body).where(ROLLOUTS.c.environment == environment_id)
+
+
 @dataclass(frozen=True)
 class RolloutJournal:
     """Stores an environment's rollout journal in the state database. Saving requires the rollout lock."""
@@ -183,7 +188,7 @@ class RolloutJournal:
 
     @property
     def _query(self) -> sa.Select[Any]:
-        return sa.select(ROLLOUTS.c.body).where(ROLLOUTS.c.environment == self.environment_id)
+        return _select_entry(self.environment_id)
 
     def _decode(self, body: bytes | None) -> JournalEntry:
         if body is None:

@@ -62,6 +62,9 @@ _INSERT_TOKEN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=s
 Locks = tuple[sa.Select[Any], Mapping[str, Any]]
 """A reusable statement that takes PostgreSQL advisory locks, and its parameters."""
 
+cache_statement = functools.lru_cache(maxsize=128)
+"""Decorates a function that builds a frequently used statement, which takes SQLAlchemy longer than to execute it."""
+
 
 @functools.cache
 def _build_token_statement(lock_statement: sa.Select[Any] | None) -> sa.Executable:

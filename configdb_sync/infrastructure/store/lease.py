@@ -37,6 +37,7 @@ CONFIRM_SECONDS = 5.0
 RENEW_INTERVAL_SECONDS = 2.0
 _LEASE_POLL_SECONDS = 1.0
 _LOCK_POLL_SECONDS = 0.2
+_SELECT_LEASES = sa.select(LEASES)
 _LOCK_HINT = "choose another state directory with --state DIR"
 _MAX_LOCK_FILE_BYTES = 4096
 
@@ -69,7 +70,7 @@ class LeaseHolder:
 
 def read_leases(connection: Connection, clock: Clock) -> dict[str, LeaseHolder]:
     """Return the holders of all leases, including expired leases, keyed by the lease's name."""
-    rows = connection.execute(sa.select(LEASES)).all()
+    rows = connection.execute(_SELECT_LEASES).all()
     if not rows:
         return {}
     # Read the time last. Otherwise, a lease that was renewed in between would seem to come from a different clock.

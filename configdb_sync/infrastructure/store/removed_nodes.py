@@ -17,7 +17,7 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.schema import (
     FINDINGS,
     NODES,
@@ -28,6 +28,7 @@ from configdb_sync.infrastructure.store.schema import (
 )
 
 
+@cache_statement
 def select_removed_ids(environment_id: int) -> sa.Select[tuple[str]]:
     """Return the query for the IDs of an environment's removed nodes."""
     return sa.select(REMOVED_NODES.c.node).where(REMOVED_NODES.c.environment == environment_id)

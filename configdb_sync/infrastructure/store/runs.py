@@ -22,7 +22,7 @@ from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.lease import process_exists, read_leases
 from configdb_sync.infrastructure.store.schema import (
     OPEN_PROBLEMS,
@@ -349,6 +349,30 @@ class LocalProcesses:
         return host != self.host or self.exists(pid)
 
 
+@cache_statement
+def _select_recent_runs(environment_id: int | None, limit: int) -> sa.Select[Any]:
+    query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
+    return query if environment_id is None else query.where(RUNS.c.environment == environment_id)
+
+
+@cache_statement
+def _select_stages(environment_id: int) -> sa.Select[Any]:
+    is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None), RUNS.c.source != NO_SOURCE)
+    return sa.select(RUNS).where(is_stage).order_by(RUNS.c.number)
+
+
+@cache_statement
+def select_unfinished_runs(environment_id: int) -> sa.Select[Any]:
+    """Return the query for an environment's runs that are still running, or that have died."""
+    is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
+    return sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)
+
+
+@cache_statement
+def _select_node_outcomes(run_id: str) -> sa.Select[Any]:
+    return sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
+
+
 class RunStore:
     """Provides read access to the history of sync runs.
 
@@ -375,9 +399,7 @@ class RunStore:
             before: Only runs with a lower number.
             since: Only runs that started at or after this time.
         """
-        query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
-        if environment_id is not None:
-            query = query.where(RUNS.c.environment == environment_id)
+        query = _select_recent_runs(environment_id, limit)
         if before is not None:
             query = query.where(RUNS.c.number < before)
         if since is not None:
@@ -389,8 +411,7 @@ class RunStore:
 
         Stages that failed before their sync started are omitted, so that they still count as missed (F10).
         """
-        is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None), RUNS.c.source != NO_SOURCE)
-        return self._fetch_runs(sa.select(RUNS).where(is_stage).order_by(RUNS.c.number))
+        return self._fetch_runs(_select_stages(environment_id))
 
     def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
         """Return the latest run of each environment, keyed by ID. Environments without runs are omitted."""
@@ -462,8 +483,7 @@ class RunStore:
 
     def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
-        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
-        return {row.node: row.outcome for row in self._fetch_rows(query)}
+        return {row.node: row.outcome for row in self._fetch_rows(_select_node_outcomes(run_id))}
 
     def get_awaited_runs(self, environment_id: int) -> dict[str, StoredRun]:
         """Return the sync run that each node is waiting for, keyed by node ID.
@@ -471,9 +491,7 @@ class RunStore:
         A node is waiting if a sync has selected it but has not processed it. That sync may still be running, or may
         have crashed.
         """
-        is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
-        runs_query = sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)
-        runs = {run.id: run for run in self._fetch_runs(runs_query)}
+        runs = {run.id: run for run in self._fetch_runs(select_unfinished_runs(environment_id))}
         if not runs:
             return {}
         query = sa.select(RUN_NODES.c.node, RUN_NODES.c.run).where(RUN_NODES.c.run.in_(list(runs)), IS_WAITING)

@@ -11,19 +11,38 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from enum import Enum
 from functools import cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.names import natural_sort_key
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
-from configdb_sync.infrastructure.store.runs import DIED, FAILED, IS_WAITING, RUNNING, Problem, RunStore, StoredRun
+from configdb_sync.infrastructure.store.runs import (
+    FAILED,
+    IS_WAITING,
+    RUNNING,
+    Problem,
+    RunStore,
+    StoredRun,
+    select_unfinished_runs,
+)
 from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES, RUNS
 
 _MAX_RUNS_SEARCHED = 20
 """The number of recent runs to search when looking for a node's last sync."""
+
+_ENVIRONMENT = sa.bindparam("environment", type_=NODES.c.environment.type)
+_SELECT_UNCHECKED_IDS = sa.select(NODES.c.node).where(NODES.c.environment == _ENVIRONMENT, NODES.c.unchecked)
+_SELECT_FQDNS = (
+    sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == _ENVIRONMENT).order_by(NODES.c.source)
+)
+# Both columns are in the primary key, so no record body is read.
+_SELECT_RECORD_NAMES = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == _ENVIRONMENT)
+_SELECT_PROBLEMS = (
+    sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == _ENVIRONMENT).order_by(OPEN_PROBLEMS.c.number)
+)
 
 
 class SyncState(Enum):
@@ -36,8 +55,8 @@ class SyncState(Enum):
 
 def read_unchecked_ids(database: Database, environment_id: int) -> frozenset[str]:
     """Return the IDs of the synced nodes that their last sync or check had to skip."""
-    query = sa.select(NODES.c.node).where(NODES.c.environment == environment_id, NODES.c.unchecked)
-    return database.read(lambda connection: frozenset(connection.scalars(query)))
+    parameters = {"environment": environment_id}
+    return database.read(lambda connection: frozenset(connection.scalars(_SELECT_UNCHECKED_IDS, parameters)))
 
 
 def save_unchecked_ids(database: Database, environment_id: int, skipped_ids: set[str], examined_ids: set[str]) -> None:
@@ -133,19 +152,23 @@ def read_matrix_version(database: Database, run_store: RunStore, environment_id:
     counts of the underlying tables.
     """
     latest_runs = run_store.list_recent(environment_id, limit=1)
+    removed_ids = RemovedNodeStore(database, environment_id).load()
+    query, parameters = _select_row_counts(environment_id), {"run": latest_runs[0].id if latest_runs else ""}
+    row_counts = database.read(lambda connection: connection.execute(query, parameters).one())
+    return (*latest_runs, removed_ids, *row_counts)
+
+
+@cache_statement
+def _select_row_counts(environment_id: int) -> sa.Select[Any]:
     count_queries = [
         sa.select(sa.func.count()).select_from(table).where(table.c.environment == environment_id)
         for table in (RECORDS, NODES, OPEN_PROBLEMS)
     ]
-    latest_run_id = latest_runs[0].id if latest_runs else ""
-    selected_count = sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id)
-    is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
-    unfinished_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == environment_id, is_unfinished)
+    selected_count = sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == sa.bindparam("run"))
+    unfinished_ids = select_unfinished_runs(environment_id).with_only_columns(RUNS.c.id)
     waiting_count = sa.select(sa.func.count()).where(RUN_NODES.c.run.in_(unfinished_ids), IS_WAITING)
     count_queries += [selected_count, waiting_count]
-    query = sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
-    removed_ids = RemovedNodeStore(database, environment_id).load()
-    return (*latest_runs, removed_ids, *database.read(lambda connection: tuple(connection.execute(query).one())))
+    return sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
 
 
 def read_matrix(
@@ -247,18 +270,11 @@ def _read_fqdns_sources_and_problems(
     """Return three mappings by node ID: the FQDN, the names of the recorded data sources, and the open problems."""
     data_sources_by_node: dict[str, list[str]] = defaultdict(list)
     problems: dict[str, list[Problem]] = defaultdict(list)
-    nodes_query = (
-        sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id).order_by(NODES.c.source)
-    )
-    fqdns: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(nodes_query).all()}
-    # Both columns are in the primary key, so no record body is read.
-    records_query = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment_id)
-    for node_id, data_source in connection.execute(records_query).all():
+    parameters = {"environment": environment_id}
+    fqdns: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(_SELECT_FQDNS, parameters).all()}
+    for node_id, data_source in connection.execute(_SELECT_RECORD_NAMES, parameters).all():
         data_sources_by_node[node_id].append(data_source)
-    problems_query = (
-        sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment_id).order_by(OPEN_PROBLEMS.c.number)
-    )
-    for row in connection.execute(problems_query).all():
+    for row in connection.execute(_SELECT_PROBLEMS, parameters).all():
         problems[row.node].append(Problem(row.data_source, row.message, row.from_plan))
     for node_id in (*data_sources_by_node, *problems):
         fqdns.setdefault(node_id, None)

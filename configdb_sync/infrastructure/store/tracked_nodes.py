@@ -10,7 +10,7 @@ identifies the ConfigDB contents that the counts were computed from.
 from __future__ import annotations
 
 import zlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -18,7 +18,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import generate_request_id
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.removed_nodes import select_removed_ids
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, TRACKED_NODES
 
@@ -75,7 +75,7 @@ class TrackedNodeStore:
 
     def load(self) -> dict[str, bytes]:
         """Return each node's serialized deployment state, keyed by node ID."""
-        query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body)
+        query = _select_bodies(self.environment_id)
         return {row.node: row.body for row in self.database.read(lambda connection: connection.execute(query).all())}
 
     def update(self, edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]) -> None:
@@ -84,13 +84,11 @@ class TrackedNodeStore:
         ``edit`` is called with a mapping from node IDs to their current serialized states. It must return a mapping
         from node IDs to new rows. To delete a node's row, map its ID to None.
         """
-        query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).order_by(TRACKED_NODES.c.node)
-        in_environment = TRACKED_NODES.c.environment == self.environment_id
-        is_target = sa.and_(in_environment, TRACKED_NODES.c.node == sa.bindparam("node_id"))
+        query, insert, update, delete = _build_update_statements(self.environment_id)
         stamp = zlib.crc32(generate_request_id().encode()) >> 1 | 1
 
         def write_rows(connection: Connection) -> None:
-            bodies = {row.node: row.body for row in connection.execute(query.with_for_update())}
+            bodies = {row.node: row.body for row in connection.execute(query)}
             inserts, updates, deletions = [], [], []
             for node_id, row in edit(bodies).items():
                 if row is None:
@@ -102,11 +100,7 @@ class TrackedNodeStore:
                 elif row.body != bodies[node_id]:
                     updates.append({"node_id": node_id, **values})
             # Rows are updated in place: a writer that waits for a deleted row would not see its replacement.
-            for statement, parameters in (
-                (sa.insert(TRACKED_NODES), inserts),
-                (sa.update(TRACKED_NODES).where(is_target), updates),
-                (sa.delete(TRACKED_NODES).where(is_target), deletions),
-            ):
+            for statement, parameters in ((insert, inserts), (update, updates), (delete, deletions)):
                 if parameters:
                     connection.execute(statement, parameters)
 
@@ -121,12 +115,11 @@ class TrackedNodeStore:
 
     def count_keys(self) -> DeploymentCounts:
         """Return the number of overridden keys in each state, summed over all nodes that have not been removed."""
-        exists = TRACKED_NODES.c.node.not_in(select_removed_ids(self.environment_id))
-        return DeploymentCounts(*self._sum_columns(DeploymentCounts._fields, exists))
+        return DeploymentCounts(*self._sum_columns(DeploymentCounts._fields, with_removed=False))
 
     def read_stamp(self) -> int:
         """Return a number that is cheap to read and changes whenever a row changes. Return 0 if there are no rows."""
-        (stamp,) = self._sum_columns(["stamp"])
+        (stamp,) = self._sum_columns(("stamp",), with_removed=True)
         return stamp
 
     def load_validity_marker(self) -> bytes | None:
@@ -153,9 +146,31 @@ class TrackedNodeStore:
 
         self.database.write(replace_row, retry_on_conflict=True)
 
-    def _sum_columns(self, names: Iterable[str], *conditions: sa.ColumnElement[bool]) -> list[int]:
-        query = self._select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names)).where(*conditions)
+    def _sum_columns(self, names: tuple[str, ...], *, with_removed: bool) -> list[int]:
+        query = _select_sums(self.environment_id, names, with_removed=with_removed)
         return [int(total or 0) for total in self.database.read(lambda connection: connection.execute(query).one())]
 
-    def _select(self, *columns: sa.ColumnElement[Any]) -> sa.Select[Any]:
-        return sa.select(*columns).where(TRACKED_NODES.c.environment == self.environment_id)
+
+@cache_statement
+def _select_bodies(environment_id: int) -> sa.Select[Any]:
+    return sa.select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).where(TRACKED_NODES.c.environment == environment_id)
+
+
+@cache_statement
+def _select_sums(environment_id: int, names: tuple[str, ...], *, with_removed: bool) -> sa.Select[Any]:
+    query = sa.select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names))
+    query = query.where(TRACKED_NODES.c.environment == environment_id)
+    return query if with_removed else query.where(TRACKED_NODES.c.node.not_in(select_removed_ids(environment_id)))
+
+
+@cache_statement
+def _build_update_statements(environment_id: int) -> tuple[sa.Select[Any], sa.Insert, sa.Update, sa.Delete]:
+    """Return the statements that lock an environment's rows, and that insert, update and delete a node's row."""
+    query = _select_bodies(environment_id).order_by(TRACKED_NODES.c.node).with_for_update()
+    is_target = sa.and_(TRACKED_NODES.c.environment == environment_id, TRACKED_NODES.c.node == sa.bindparam("node_id"))
+    return (
+        query,
+        sa.insert(TRACKED_NODES),
+        sa.update(TRACKED_NODES).where(is_target),
+        sa.delete(TRACKED_NODES).where(is_target),
+    )

@@ -22,7 +22,7 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.basics.common.names import natural_sort_key
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 from configdb_sync.operations.findings.model import EVENT_KINDS, Finding, FindingKind, StoredFinding
 
@@ -117,18 +117,19 @@ class FindingStore:
 
     def list_open(self, environment_id: int | None = None) -> list[StoredFinding]:
         """Return the open findings of one or all environments, sorted by environment, node and kind."""
-        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None))
+        return self._fetch_findings(_select_open_findings(environment_id))
 
     def list_unreported(self, environment_id: int) -> list[StoredFinding]:
         """Return the open findings that have no notification in the Fuel UI yet."""
-        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None), FINDINGS.c.notification.is_(None))
+        return self._fetch_findings(_select_open_findings(environment_id).where(FINDINGS.c.notification.is_(None)))
 
     def list_resolved_since(
         self, since: datetime, environment_id: int | None = None, kind: FindingKind | None = None
     ) -> list[StoredFinding]:
         """Return the findings that were resolved at or after ``since``. They are kept for 30 days."""
         has_kind = sa.true() if kind is None else FINDINGS.c.kind == kind
-        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at >= since.timestamp(), has_kind)
+        query = _select_findings(environment_id).where(FINDINGS.c.resolved_at >= since.timestamp(), has_kind)
+        return self._fetch_findings(query)
 
     def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
         """Count the open findings by environment and kind, and also sum their ``count`` fields."""
@@ -190,7 +191,7 @@ class FindingStore:
 
     def read_rounds(self) -> dict[int, WatchRound]:
         """Return the result of the last watch cycle, by environment ID."""
-        rows = self.database.read(lambda connection: connection.execute(sa.select(WATCH_ROUNDS)).mappings().all())
+        rows = self.database.read(lambda connection: connection.execute(_SELECT_ROUNDS).mappings().all())
         rounds = [
             WatchRound(**{name: _decode_round_column(name, value) for name, value in row.items()}) for row in rows
         ]
@@ -213,10 +214,7 @@ class FindingStore:
         in_environment = WATCH_ROUNDS.c.environment == environment_id
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
 
-    def _fetch_findings(self, environment_id: int | None, *conditions: sa.ColumnElement[bool]) -> list[StoredFinding]:
-        query = _SELECT_FINDINGS.where(*conditions)
-        if environment_id is not None:
-            query = query.where(FINDINGS.c.environment == environment_id)
+    def _fetch_findings(self, query: sa.Select[Any]) -> list[StoredFinding]:
         rows = self.database.read(lambda connection: connection.execute(query).all())
         return sorted(map(_row_to_finding, rows), key=_finding_sort_key)
 
@@ -226,8 +224,19 @@ _SELECT_FINDINGS = (
     .outerjoin(FINDING_CHANGES, FINDINGS.c.id == FINDING_CHANGES.c.finding)
     .where(_IS_KNOWN)
 )
+_SELECT_ROUNDS = sa.select(WATCH_ROUNDS)
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
 _ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
+
+
+def _select_findings(environment_id: int | None) -> sa.Select[Any]:
+    in_environment = sa.true() if environment_id is None else FINDINGS.c.environment == environment_id
+    return _SELECT_FINDINGS.where(in_environment)
+
+
+@cache_statement
+def _select_open_findings(environment_id: int | None) -> sa.Select[Any]:
+    return _select_findings(environment_id).where(FINDINGS.c.resolved_at.is_(None))
 
 
 def _finding_sort_key(finding: Finding) -> tuple[Any, ...]:

@@ -115,15 +115,18 @@ def read_owners(connection: Connection, environment_id: int) -> dict[str, Source
 
     Tenants that are marked for deletion are included.
     """
-    query = (
-        sa.select(TENANTS.c.id, RESOURCES)
-        .select_from(RESOURCES)
-        .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
-        .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-        .where(RESOURCES.c.environment == environment_id)
-    )
-    owners = [SourceOwner(owner_id, parse_resource(columns)) for owner_id, *columns in connection.execute(query)]
+    rows = connection.execute(_SELECT_OWNERS, {"environment": environment_id})
+    owners = [SourceOwner(owner_id, parse_resource(columns)) for owner_id, *columns in rows]
     return {owner.resource.name: owner for owner in owners}
+
+
+_SELECT_OWNERS = (
+    sa.select(TENANTS.c.id, RESOURCES)
+    .select_from(RESOURCES)
+    .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
+    .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
+    .where(RESOURCES.c.environment == sa.bindparam("environment"))
+)
 
 
 def read_node_matrix(
