@@ -25,6 +25,7 @@ from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.infrastructure.http.session import ApiCall
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, Result
+from tests.support.fixtures import YAML_LOADER
 
 ENVIRONMENT_ID = 5
 DATA_SOURCES = ("override/node", "globals", "astute")
@@ -122,7 +123,7 @@ class Cloud:
     def read(self, node_id: int, source: str = "astute") -> dict[str, Any]:
         """Return the contents of a file, or ``{}`` if it does not exist."""
         path = self.path(node_id, source)
-        return (yaml.safe_load(path.read_text()) or {}) if path.exists() else {}
+        return (yaml.load(path.read_text(), YAML_LOADER) or {}) if path.exists() else {}
 
     def read_key(self, key: str, node_ids: Sequence[int] = (1, 2)) -> list[Any]:
         """Return a top-level key of ``astute`` on several nodes."""
@@ -138,7 +139,7 @@ class Cloud:
 
     def rewrite(self, node_id: int, source: str = "astute", **values: Any) -> bytes:
         """Write Fuel's last version of a file again, without overrides and with these top-level keys changed."""
-        return self.write(node_id, source, (yaml.safe_load(self.read_original(node_id, source)) or {}) | values)
+        return self.write(node_id, source, (yaml.load(self.read_original(node_id, source), YAML_LOADER) or {}) | values)
 
     def edit(self, node_id: int, source: str, old: str, new: str) -> None:
         """Replace a text in a file as a person does, whose editor keeps the comments."""

@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import copy
+import functools
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -22,9 +24,14 @@ def read_recording(release: str) -> str:
     return (require_data() / f"recorded/master/{release}-{RECORDINGS[release]}").read_text()
 
 
+@functools.cache
+def _load_form_fields() -> Any:
+    return yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]
+
+
 def serialize_plugin(values: Mapping[str, Any], metadata: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Return the plugin's section, given the ``values`` set in the UI and edits to the plugin's ``metadata``."""
-    fields = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]
+    fields = copy.deepcopy(_load_form_fields())
     declared_metadata = fields.pop("metadata") | dict(metadata or {})
     assert values.keys() <= fields.keys(), "the Fuel UI has no such field"
     # As in Nailgun, the plugin's own metadata takes precedence over the state of its switch in the UI.

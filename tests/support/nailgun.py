@@ -21,15 +21,21 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 import yaml
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request, Response
 
+from configdb_sync.fuel.nailgun import connect
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.infrastructure.http.session import RetryPolicy
+from configdb_sync.infrastructure.http.tokens import FixedToken
+from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.http.urls import strip_cache_buster
-from tests.support.fixtures import require_data
-from tests.support.keystone import PASSWORD, PROJECT, USER, StubKeystone
+from tests.support.fixtures import YAML_LOADER, require_data
+from tests.support.keystone import EXISTING_TOKEN, PASSWORD, PROJECT, USER, StubKeystone
 from tests.support.transactions import Reply, StoredTransaction, TransactionEngine
 
 Handler = Callable[[Request], Response]
@@ -478,7 +484,7 @@ def _load_deployment_data(directory: Path) -> str:
 
 
 def _read_yaml(path: Path) -> dict[str, Any]:
-    document: dict[str, Any] = yaml.load(path.read_text(), Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    document: dict[str, Any] = yaml.load(path.read_text(), YAML_LOADER)
     return document
 
 
@@ -511,6 +517,23 @@ def serve_with_login(nailgun: Nailgun, tls: tuple[Path, Path] | None = None) -> 
     with serve_nailgun(nailgun, tls) as url, pytest.MonkeyPatch.context() as patch:
         for name, value in nailgun.login.items():
             patch.setenv(name, value)
+        yield url
+
+
+@contextlib.contextmanager
+def serve_in_process(nailgun: Nailgun) -> Iterator[str]:
+    """Like ``serve_with_login``, but this process's commands call Nailgun directly, and already have a token.
+
+    This is for the tests that are not about the connection. HTTP and logging in take a fifth of a rollout's time.
+    """
+    connect_over_http = connect.connect
+
+    def connect_directly(url: str, *, policy: RetryPolicy | None, **options: Any) -> NailgunClient:
+        if url != nailgun.url:
+            return connect_over_http(url, policy=policy, **options)
+        return NailgunClient(url, lambda _: InProcessTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy)
+
+    with serve_with_login(nailgun) as url, mock.patch.object(connect, "connect", connect_directly):
         yield url
 
 

@@ -22,6 +22,7 @@ import yaml
 from werkzeug.wrappers import Request
 
 from tests.support.clocks import cloud_ticks
+from tests.support.fixtures import YAML_LOADER
 
 MASTER = "master"
 STAGE_TASKS = {
@@ -129,7 +130,7 @@ class TransactionEngine:
     def load_tasks(self, modules: Path) -> None:
         """Add the tasks of all task files below a directory, in the order of the files."""
         for path in sorted(modules.rglob("*tasks.yaml")):
-            for task in yaml.safe_load(path.read_text()):
+            for task in yaml.load(path.read_text(), YAML_LOADER):
                 roles = task.pop("tags", None) or task.pop("role", None) or task.pop("groups", None) or []
                 roles = [roles] if isinstance(roles, str) else roles
                 self.add_task(task.pop("id"), task.pop("roles", roles), task.pop("type"), **task)

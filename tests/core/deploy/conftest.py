@@ -25,7 +25,7 @@ from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.manifests import build_puppet_task, write_files
-from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login
+from tests.support.nailgun import Nailgun, create_nailgun, serve_in_process
 from tests.support.node_services import TYPES_BY_ROLE, ServiceBus, ServiceNode
 from tests.support.transactions import STAGE_TASKS, TaskFailedError, TransactionEngine
 
@@ -238,7 +238,7 @@ def open_fuel_cloud(directory: Path, cli: CommandLine, release: str, node_roles:
     }
     for node_id, (role,) in roles.items():
         fuel.add_node(node_id, role if node_id > 1 else "primary-controller")
-    with pytest.MonkeyPatch.context() as patch, serve_with_login(fuel.nailgun) as url, closing(cloud):
+    with pytest.MonkeyPatch.context() as patch, serve_in_process(fuel.nailgun) as url, closing(cloud):
         # Health checks advance the test's clock, while the lock is renewed in real time.
         patch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
         # Nova is the only daemon that these nodes' tasks start.

@@ -18,7 +18,7 @@ from configdb_sync.operations.findings.model import Finding
 from configdb_sync.operations.findings.store import FindingStore
 from tests.support.cloud import Cloud
 from tests.support.command_line import Result
-from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login
+from tests.support.nailgun import Nailgun, create_nailgun, serve_in_process
 
 COMPUTED, COPIED = "plugins/computed", "plugins/copied"
 HIERARCHY = (COMPUTED, COPIED, "override/node", "globals", "astute")
@@ -154,6 +154,6 @@ def open_fuel(cloud: Cloud, *roles: str) -> Iterator[Fuel]:
     fuel = Fuel(cloud, nailgun)
     for role in roles:
         fuel.add_node(role)
-    with serve_with_login(nailgun) as url:
+    with serve_in_process(nailgun) as url:
         cloud.settings["nailgun"] = url
         yield fuel

@@ -43,7 +43,7 @@ from tests.core.overrides.outputs import Outputs
 from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
-from tests.support.nailgun import create_nailgun, serve_with_login
+from tests.support.nailgun import create_nailgun, serve_in_process
 from tests.support.state_machines import run_slow_machine
 from tests.support.statuses import assert_all_views_agree
 from tests.support.uneven_clouds import add_unrelated_files
@@ -255,7 +255,7 @@ class OverridesMachine(RuleBasedStateMachine):
         nailgun = create_nailgun("9.2", self.cloud.environment_id, roles)
         changes = (self.generate_values() if has_new_values else {}) | ({"workers": workers} if workers else {})
         nailgun.deployment = [astute | changes for astute in astutes.values()]
-        with serve_with_login(nailgun) as url:
+        with serve_in_process(nailgun) as url:
             result = self.cloud.cli("sync", "--from", "nailgun", "--nailgun", url)
         assert result.code == ExitCode.OK, result.out + result.err
         self.optionally_sync_and_check(sync)

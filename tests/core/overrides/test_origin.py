@@ -17,7 +17,7 @@ from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from tests.core.overrides.commands import run_watch
 from tests.core.overrides.interruptions import run_until_killed
 from tests.support.cloud import Cloud
-from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login
+from tests.support.nailgun import Nailgun, create_nailgun, serve_in_process
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
 
@@ -30,7 +30,7 @@ def nailgun(cloud: Cloud) -> Iterator[Nailgun]:
     """The cloud's Nailgun, which has the nodes' present settings."""
     server = create_nailgun("9.0.1", cloud.environment_id, {1: ["controller"], 2: ["compute"]})
     server.deployment = [cloud.read(1), cloud.read(2)]
-    with serve_with_login(server) as url:
+    with serve_in_process(server) as url:
         cloud.settings["nailgun"] = url
         yield server
 
@@ -520,7 +520,7 @@ def test_first_sync_of_the_files_after_an_upload_from_nailgun_finds_no_edit(empt
     cloud.add_node(2, "compute")
     server = create_nailgun("9.0.1", cloud.environment_id, {2: ["compute"]})
     server.deployment = [{**cloud.read(2), "workers": 77}]
-    with serve_with_login(server) as url:
+    with serve_in_process(server) as url:
         assert cloud.cli("sync", "--from", "nailgun", "--nailgun", url).code == ExitCode.OK
     assert "changed on the node" not in cloud.cli("watch").out
     for node_changes in ("undo", "keep", "undo"):
@@ -538,7 +538,7 @@ def test_files_that_nailgun_does_not_have_are_no_edits_at_first_sight(empty_clou
         cloud.write(2, source, {"debug": False})
     server = create_nailgun("9.0.1", cloud.environment_id, {2: ["compute"]})
     server.deployment = [cloud.read(2)]
-    with serve_with_login(server) as url:
+    with serve_in_process(server) as url:
         assert cloud.cli("sync", "--from", "nailgun", "--nailgun", url).code == ExitCode.OK
     assert "changed on the node" not in cloud.cli("watch").out
     assert cloud.sync().uploads == 2

@@ -18,7 +18,7 @@ from configdb_sync.errors import ConfigDBSyncError, NodeFileError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from tests.core.overrides.outputs import Outputs
 from tests.support.cloud import Cloud
-from tests.support.nailgun import create_nailgun, serve_with_login
+from tests.support.nailgun import create_nailgun, serve_in_process
 
 pytestmark = pytest.mark.slow
 
@@ -43,7 +43,7 @@ def test_nailguns_data_changes_no_state_and_closes_no_finding(cloud: Cloud, comm
     cloud.env.overrides.set("workers", 9, node=2)
     cloud.rewrite(1, workers=3)
     assert list_states(cloud) == ["2 workers pending"]
-    with serve_with_login(nailgun) as url:
+    with serve_in_process(nailgun) as url:
         assert cloud.cli(command, "--from", "nailgun", "--nailgun", url).code in {ExitCode.OK, ExitCode.DRIFT}
     assert {"1 astute drifted", "2 astute pending"} <= set(list_open_findings(cloud))
     status = cloud.cli("status", "--exit-code", "-f", "json")
@@ -112,7 +112,7 @@ def test_node_that_nailgun_no_longer_lists_counts_for_no_rule(cloud: Cloud, comm
     cloud.env.overrides.set("nova.port", 7, node=2)
     cloud.sync()
     cloud.remove_node(2)
-    with serve_with_login(create_nailgun("9.2", cloud.environment_id, {1: cloud.read(1)["roles"]})) as url:
+    with serve_in_process(create_nailgun("9.2", cloud.environment_id, {1: cloud.read(1)["roles"]})) as url:
         cloud.cli(*command, "--nailgun", url)
     (status,) = cloud.env.overrides.set("workers", 9, all_nodes=True).statuses
     assert status.progress == "pending on 1 of 1"
