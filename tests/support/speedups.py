@@ -9,8 +9,10 @@ import functools
 import gc
 import os
 import shutil
+import sqlite3
 import tempfile
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
@@ -63,24 +65,25 @@ def share_statements(create_engine: Callable[..., sqlalchemy.Engine]) -> Callabl
     return wrapper
 
 
-def replay_migrations(upgrade: Callable[..., None]) -> Callable[..., None]:
-    """Wrap ``upgrade`` so that Alembic runs for the first new SQLite database, and later ones replay its SQL."""
-    statements_by_tables: dict[object, list[str]] = {}
+def copy_migrated_databases(upgrade: Callable[..., None], stack: ExitStack) -> Callable[..., None]:
+    """Wrap ``upgrade`` so that Alembic runs for the first new SQLite database, and later ones are copies of it."""
+    templates: dict[bootstrap.TableSet, sqlite3.Connection] = {}
 
     @functools.wraps(upgrade)
     def wrapper(connection: sqlalchemy.Connection, tables: bootstrap.TableSet, *args: Any) -> None:
         driver: Any = connection.connection.driver_connection
-        if connection.dialect.name != "sqlite" or sqlalchemy.inspect(connection).get_table_names():
+        if connection.dialect.name != "sqlite" or driver.execute("SELECT 1 FROM sqlite_master").fetchall():
             upgrade(connection, tables, *args)
-        elif tables in statements_by_tables:
-            for statement in statements_by_tables[tables]:
-                connection.exec_driver_sql(statement).close()
+        elif tables in templates:
+            # SQLite copies only outside a transaction. The caller's file lock still keeps other migrations out.
+            driver.commit()
+            templates[tables].backup(driver)
+            driver.execute("BEGIN IMMEDIATE")
         else:
-            statements: list[str] = []
-            driver.set_trace_callback(statements.append)
             upgrade(connection, tables, *args)
-            driver.set_trace_callback(None)
-            statements_by_tables[tables] = statements
+            template = stack.enter_context(closing(sqlite3.connect(":memory:", check_same_thread=False)))
+            template.executescript("\n".join(driver.iterdump()))
+            templates[tables] = template
 
     return wrapper
 
@@ -107,8 +110,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def tmp_path(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
-    """Like pytest's fixture, but on the RAM disk for the integration tests that are only slow and install nothing."""
-    if request.node.get_closest_marker("slow") and not get_declared_peers(request.node) and is_ram_disk_usable():
+    """Like pytest's fixture, but on the RAM disk for the integration tests that install nothing."""
+    if request.node.get_closest_marker("integration") and not get_declared_peers(request.node) and is_ram_disk_usable():
         with tempfile.TemporaryDirectory(dir=RAM_DISK) as directory:
             yield Path(directory)
     else:
@@ -122,7 +125,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.fixture(autouse=True, scope="session")
 def _share_database_setup() -> Iterator[None]:
-    with pytest.MonkeyPatch.context() as patch:
+    with pytest.MonkeyPatch.context() as patch, ExitStack() as stack:
         patch.setattr(sqlalchemy, "create_engine", share_statements(sqlalchemy.create_engine))
-        patch.setattr(bootstrap, "_run_alembic_upgrade", replay_migrations(bootstrap._run_alembic_upgrade))
+        patch.setattr(bootstrap, "_run_alembic_upgrade", copy_migrated_databases(bootstrap._run_alembic_upgrade, stack))
         yield
