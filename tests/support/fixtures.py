@@ -30,11 +30,21 @@ def find_data_directory() -> Path | None:
 
 
 def require_data() -> Path:
-    """Return the data directory, or skip the test if there is none."""
+    """Return the data directory, or skip the test unless the directory has the recordings of Fuel.
+
+    Such a directory also has the environments that the tests name by their IDs. A user's own clouds are not enough.
+    """
     directory = find_data_directory()
-    if directory is None:
-        pytest.skip(f"no real environments here: set {DATA_VARIABLE} to their directory")
+    if directory is None or not (directory / "recorded").is_dir():
+        pytest.skip("no real data: needs the recordings of Fuel (see CONTRIBUTING.md)")
     return directory
+
+
+def list_environment_ids() -> list[int]:
+    """Return the IDs of all environments in the data directory, for the tests that accept any cloud."""
+    directory = find_data_directory()
+    paths = [] if directory is None else directory.glob("clusters/env-*")
+    return sorted(int(path.name.removeprefix("env-")) for path in paths)
 
 
 def copy_environment(number: int, destination: Path) -> Path:
@@ -47,7 +57,19 @@ def copy_environment(number: int, destination: Path) -> Path:
 
 def copy_nodes(name: str, destination: Path) -> Path:
     """Copy the node trees in the fixtures' directory ``name``, as ``copy_environment`` does."""
-    shutil.copytree(require_data() / name, destination, symlinks=True)
+    return _copy_trees(require_data() / name, destination)
+
+
+def copy_any_environment(number: int | None, destination: Path) -> Path:
+    """Like ``copy_environment``, for an ID from ``list_environment_ids``. None skips the test."""
+    directory = find_data_directory()
+    if directory is None or number is None:
+        pytest.skip(f"no real data: set {DATA_VARIABLE} to test with your own cloud (see CONTRIBUTING.md)")
+    return _copy_trees(directory / f"clusters/env-{number}", destination)
+
+
+def _copy_trees(source: Path, destination: Path) -> Path:
+    shutil.copytree(source, destination, symlinks=True)
     make_writable(destination)
     for node in sorted(destination.iterdir()):
         restore_links(node)

@@ -1,10 +1,11 @@
-"""Report every skip with its reason, and fail in CI if ``tests/skips.txt`` does not allow it."""
+"""Count the skipped tests by reason, and fail in CI if ``tests/skips.txt`` does not allow a skip."""
 
 from __future__ import annotations
 
 import os
 import re
 import sys
+from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -12,7 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.basics.common.wording import format_count
 from tests.support import fixtures
+
+FRESH_CONDITIONS = frozenset({"no-root", "no-fixtures"})
+"""The conditions of ``script/fresh``. CI runs the fast tests only there, so these never allow a fast test to skip."""
 
 
 @dataclass(frozen=True)
@@ -25,6 +30,8 @@ class Rule:
 
     def allows(self, skip: Skip, conditions: Collection[str]) -> bool:
         """Return whether this rule allows ``skip`` where ``conditions`` hold."""
+        if skip.is_fast and self.condition in FRESH_CONDITIONS:
+            return False
         return (
             self.condition in conditions and fnmatchcase(skip.test, self.test) and fnmatchcase(skip.reason, self.reason)
         )
@@ -36,6 +43,7 @@ class Skip:
 
     test: str
     reason: str
+    is_fast: bool
 
 
 def load_rules(path: Path) -> list[Rule]:
@@ -92,11 +100,11 @@ class SkipPolicy:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.skipped and not hasattr(report, "wasxfail"):
-            self._skips.append(Skip(report.nodeid, _get_skip_reason(report)))
+            self._skips.append(Skip(report.nodeid, _get_skip_reason(report), "integration" not in report.keywords))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.skipped:
-            self._skips.append(Skip(report.nodeid, _get_skip_reason(report)))
+            self._skips.append(Skip(report.nodeid, _get_skip_reason(report), is_fast=True))
 
     def _is_allowed(self, skip: Skip) -> bool:
         return any(rule.allows(skip, self._conditions) for rule in self._rules)
@@ -114,11 +122,17 @@ class SkipPolicy:
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         if not self._skips:
             return
-        terminalreporter.section("skipped")
-        for skip in self._skips:
-            warning = "" if self._is_allowed(skip) else " (not allowed by tests/skips.txt)"
-            terminalreporter.write_line(f"{skip.test}: {skip.reason}{warning}")
-        if self._strict and not all(map(self._is_allowed, self._skips)):
+        terminalreporter.write_sep("=", "skipped")
+        for reason, count in Counter(skip.reason for skip in self._skips).most_common():
+            terminalreporter.write_line(f"{format_count(count, 'test')}: {reason}")
+        forbidden_skips = [skip for skip in self._skips if not self._is_allowed(skip)]
+        if self._strict and forbidden_skips:
+            for skip in forbidden_skips:
+                terminalreporter.write_line(f"{skip.test}: {skip.reason} (not allowed by tests/skips.txt)")
+            if any(skip.is_fast for skip in forbidden_skips):
+                terminalreporter.write_line(
+                    'If a test needs root or real data, mark it needs("root") or needs("real-data").'
+                )
             terminalreporter.write_line("FAILED: a skip that tests/skips.txt does not allow fails CI", red=True)
 
 

@@ -1,4 +1,4 @@
-"""Every skip is reported, and CI accepts only the listed ones."""
+"""Skips are counted by reason, and CI accepts only the listed ones."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from pathlib import Path
 from tests.support import skips
 
 def pytest_configure(config):
+    config.addinivalue_line("markers", "integration")
     rules = skips.load_rules(Path(__file__).with_name("skips.txt"))
     config.pluginmanager.register(skips.SkipPolicy(rules, {{"always", "no-root"}}, strict=STRICT))
 """
@@ -25,8 +26,10 @@ import pytest
 def test_runs():
     pass
 
+@pytest.mark.integration
 @pytest.mark.skip(reason="no ruby here")
-def test_mark():
+@pytest.mark.parametrize("number", [1, 2])
+def test_mark(number):
     pass
 
 def test_inside():
@@ -51,28 +54,26 @@ def run_pytest(project: pytest.Pytester, rules: str, *, strict: bool) -> pytest.
 
 
 @pytest.mark.slow
-def test_every_skip_is_shown_with_its_reason(project: pytest.Pytester) -> None:
+def test_each_reason_is_shown_once_with_its_count(project: pytest.Pytester) -> None:
     result = run_pytest(project, "no-root | * | no ruby*", strict=False)
     assert result.ret == pytest.ExitCode.OK
-    result.stdout.fnmatch_lines(
-        [
-            "test_it.py::test_mark: no ruby here",
-            "test_it.py::test_inside: no broker here (not allowed by tests/skips.txt)",
-        ]
-    )
+    lines = ["*= skipped =*", "2 tests: no ruby here", "1 test: no broker here", "*= 1 passed*"]
+    result.stdout.fnmatch_lines(lines, consecutive=True)
 
 
 @pytest.mark.slow
-def test_a_skip_that_is_not_listed_fails_ci(project: pytest.Pytester) -> None:
-    result = run_pytest(project, "no-root | * | no ruby*\nno-fixtures | * | no broker*", strict=True)
+@pytest.mark.parametrize("condition", ["not-debian", "no-root"])
+def test_a_skip_that_is_not_allowed_fails_ci(project: pytest.Pytester, condition: str) -> None:
+    """F9: the first condition does not hold. The second one does, but a fast test must not need root."""
+    result = run_pytest(project, f"no-root | * | no ruby*\n{condition} | * | no broker*", strict=True)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
-    result.stdout.fnmatch_lines(["FAILED: a skip*"])
-    result.assert_outcomes(passed=1, skipped=2, xfailed=1)
+    result.stdout.fnmatch_lines(["test_it.py::test_inside: no broker here (not allowed*", "FAILED: a skip*"])
+    result.assert_outcomes(passed=1, skipped=3, xfailed=1)
 
 
 @pytest.mark.slow
 def test_listed_skips_pass_ci(project: pytest.Pytester) -> None:
-    rules = "# why\n\nno-root | test_it.py::test_mark | no ruby*\nalways | * | no broker here"
+    rules = "# why\n\nno-root | test_it.py::test_mark* | no ruby*\nalways | * | no broker here"
     assert run_pytest(project, rules, strict=True).ret == pytest.ExitCode.OK
 
 
@@ -114,12 +115,3 @@ def test_condition_depends_on_the_machine_and_python_version(
 ) -> None:
     assert skips.is_known_condition(condition)
     assert skips.is_condition_met(condition, {"always", "no-root"}, version) is expected
-
-
-def test_skips_txt_allows_skipping_every_test_that_needs_root() -> None:
-    rules = skips.load_rules(ROOT / "tests/skips.txt")
-    paths = [path for path in (ROOT / "tests").rglob("test_*.py") if '"no root"' in path.read_text(encoding="utf-8")]
-    assert len(paths) > 4
-    for path in paths:
-        skip = skips.Skip(f"{path.relative_to(ROOT)}::test", "no root")
-        assert any(rule.allows(skip, {"no-root"}) for rule in rules), path

@@ -1,8 +1,7 @@
-"""U7, U9, U10, U16, U18: syncing real environments, one for each of the four layouts."""
+"""U7, U9, U10, U16, U18: syncing each real environment in the data directory, which may be a user's own."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +16,13 @@ from tests.core.sync.helpers import (
     remove_override,
     set_override,
 )
+from tests.support import fixtures
 from tests.support.command_line import CommandLine, snapshot, snapshot_contents
 
-ENVIRONMENTS = [37, 13, 16, 7]
+ENVIRONMENTS = fixtures.list_environment_ids() or [None]
+LARGE_RECORDINGS = {13, 37}
+
+pytestmark = pytest.mark.needs("real-data")
 
 
 def read_documents(root: Path) -> dict[tuple[str, str], dict[str, Any]]:
@@ -50,9 +53,9 @@ def snapshot_permissions(root: Path) -> dict[str, tuple[object, ...]]:
 
 @pytest.mark.parametrize("environment_id", ENVIRONMENTS)
 def test_first_sync_uploads_everything_and_the_second_is_idle(
-    environment_id: int, environment: Callable[[int], Path], cli: CommandLine
+    environment_id: int, cli: CommandLine, tmp_path: Path
 ) -> None:
-    root = environment(environment_id)
+    root = fixtures.copy_any_environment(environment_id, tmp_path / "nodes")
     before = snapshot(root)
     source = ("--env", environment_id, "--from", root)
     first_plan = cli("plan", *source, "--format", "json")
@@ -78,22 +81,21 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
 
 
 @pytest.mark.parametrize(
-    "environment_id", [16, 7, *(pytest.param(environment_id, marks=pytest.mark.long) for environment_id in (37, 13))]
+    "environment_id",
+    [pytest.param(number, marks=pytest.mark.long if number in LARGE_RECORDINGS else ()) for number in ENVIRONMENTS],
 )
-def test_override_changes_only_its_key_and_is_reversible(
-    environment_id: int, environment: Callable[[int], Path], cli: CommandLine
-) -> None:
+def test_override_changes_only_its_key_and_is_reversible(environment_id: int, cli: CommandLine, tmp_path: Path) -> None:
     """U13: no values are uploaded again. RUN-08: nothing outside the overridden key changes."""
-    root = environment(environment_id)
+    root = fixtures.copy_any_environment(environment_id, tmp_path / "nodes")
     first_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
     data_sources = get_data_sources_by_file(first_sync.json)
     original_tree, permissions, files = snapshot_contents(root), snapshot_permissions(root), read_documents(root)
     tested_paths = set()
     for (node, path), values in files.items():
-        if path in tested_paths:
+        key = next((key for key in values if key not in {"uid", "deployment_id", "fqdn"}), None)
+        if path in tested_paths or key is None:
             continue
         tested_paths.add(path)
-        key = next(key for key in values if key not in {"uid", "deployment_id", "fqdn"})
         set_override(cli, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=environment_id)
         override_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
         assert override_sync.code == 0
