@@ -128,7 +128,7 @@ def detect_modified_blocks() -> Iterator[None]:
 
 
 @pytest.fixture
-def environment(tmp_path: Path) -> Callable[[int], Path]:
+def environment(needs_real_data: None, tmp_path: Path) -> Callable[[int], Path]:
     """A function that returns a writable copy of a real environment's nodes, or skips if that data is absent."""
 
     def copy(number: int) -> Path:

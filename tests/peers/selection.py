@@ -10,7 +10,8 @@ three ways:
 The ``integration`` marker, the programs to install and the skip for a missing program all follow from the declaration.
 A test that uses a peer without declaring it fails, even if the peer is installed.
 
-A test that is marked ``slow`` is an integration test too, so that the default suite stays quick.
+A test that is marked ``slow`` is an integration test too, so that the default suite stays quick. So is a test that
+declares ``root`` or ``real-data`` like a peer, so that every user can run the whole default suite.
 
 A test that is marked ``long`` runs only with ``--long``. So do the cases of a parametrized test that its ``sample``
 marker leaves out.
@@ -31,8 +32,10 @@ from peers import PEERS
 from tests.peers import tuning_box
 
 PARAMETER_PEERS = frozenset({"postgresql", "tuning-box", "nginx", "haproxy", "node-ruby"})
+PREREQUISITES = frozenset({"root", "real-data"})
+"""What a test may need that cannot be installed."""
 
-_PEER_BY_FIXTURE = {f"needs_{peer.replace('-', '_')}": peer for peer in PEERS}
+_NEED_BY_FIXTURE = {f"needs_{name.replace('-', '_')}": name for name in (*PEERS, *sorted(PREREQUISITES))}
 # Starting one of these does not show which peer a test uses, if any. Tests also run scripts named systemctl.
 _GENERAL_PROGRAMS = {"kill", "mount", "nsenter", "pgrep", "setpriv", "systemctl", "umount", "unshare"}
 _PEER_BY_PROGRAM = {
@@ -43,28 +46,33 @@ _PEER_BY_PROGRAM = {
 }
 _running_tests: list[pytest.Item] = []
 
-for _fixture_name in _PEER_BY_FIXTURE:
+for _fixture_name in _NEED_BY_FIXTURE:
     globals()[_fixture_name] = pytest.fixture(lambda: None, name=_fixture_name, scope="session")
+
+
+def get_declared_needs(item: pytest.Item) -> set[str]:
+    """Return the names of the peers and prerequisites that a test declares."""
+    needs = {name for marker in item.iter_markers("needs") for name in marker.args}
+    if unknown_names := needs - PEERS.keys() - PREREQUISITES:
+        raise pytest.UsageError(f"{item.nodeid} needs unknown peers: {', '.join(sorted(unknown_names))}")
+    parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    needs |= PARAMETER_PEERS & {value for value in parameters if isinstance(value, str)}
+    return needs | _get_fixture_needs(getattr(item, "fixturenames", ()))
 
 
 def get_declared_peers(item: pytest.Item) -> set[str]:
     """Return the names of the peers that a test declares."""
-    peers = {peer for marker in item.iter_markers("needs") for peer in marker.args}
-    if unknown_peers := peers - PEERS.keys():
-        raise pytest.UsageError(f"{item.nodeid} needs unknown peers: {', '.join(sorted(unknown_peers))}")
-    parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
-    peers |= PARAMETER_PEERS & {value for value in parameters if isinstance(value, str)}
-    return peers | _get_fixture_peers(getattr(item, "fixturenames", ()))
+    return get_declared_needs(item) - PREREQUISITES
 
 
 def check_declared(peer: str) -> None:
     """Fail the running test unless it declares ``peer``. Does nothing outside a test, such as in a benchmark."""
-    if _running_tests and peer not in get_declared_peers(_running_tests[-1]):
+    if _running_tests and peer not in get_declared_needs(_running_tests[-1]):
         pytest.fail(f'the test uses {peer} without declaring it; add @pytest.mark.needs("{peer}")')
 
 
-def _get_fixture_peers(fixture_names: Iterable[str]) -> set[str]:
-    return {_PEER_BY_FIXTURE[name] for name in fixture_names if name in _PEER_BY_FIXTURE}
+def _get_fixture_needs(fixture_names: Iterable[str]) -> set[str]:
+    return {_NEED_BY_FIXTURE[name] for name in fixture_names if name in _NEED_BY_FIXTURE}
 
 
 def _check_command(command: list[str]) -> None:
@@ -88,8 +96,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "needs(*peers): uses these external programs")
-    config.addinivalue_line("markers", "integration: added automatically to every test that needs a peer or is slow")
+    config.addinivalue_line("markers", "needs(*names): uses these external programs, or root or real-data")
+    config.addinivalue_line("markers", "integration: added automatically to every test that needs something or is slow")
     config.addinivalue_line("markers", "slow: takes more than a quarter of a second of CPU time, with its fixtures")
     config.addinivalue_line("markers", "long: takes minutes, and runs only with --long or -m long")
     config.addinivalue_line("markers", "sample(*patterns): the cases whose ID matches no glob pattern are long")
@@ -124,7 +132,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     include_long = config.getoption("--long") or "long" in config.getoption("-m")
     selected, deselected = [], []
     for item in items:
-        suite = "integration" if get_declared_peers(item) or item.get_closest_marker("slow") else "default"
+        suite = "integration" if get_declared_needs(item) or item.get_closest_marker("slow") else "default"
         if suite == "integration":
             item.add_marker("integration")
         if config.getoption("--suite") in {None, suite} and (include_long or not item.get_closest_marker("long")):
@@ -151,6 +159,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
+    if "root" in get_declared_needs(item) and os.geteuid() != 0:
+        pytest.skip("needs root")
     for peer in sorted(get_declared_peers(item)):
         if peer == "tuning-box" and (reason := tuning_box.get_skip_reason()):
             pytest.skip(reason)
@@ -163,7 +173,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def _check_dynamic_fixtures(request: pytest.FixtureRequest) -> Iterator[None]:
     """Catch a test that calls ``getfixturevalue`` for a peer that an earlier test has started."""
     yield
-    for peer in _get_fixture_peers(request.fixturenames):
+    for peer in _get_fixture_needs(request.fixturenames):
         check_declared(peer)
 
 

@@ -14,6 +14,11 @@ def test_slow(): pass
 
 @pytest.mark.needs("postgresql")
 def test_with_a_peer(): pass
+
+@pytest.mark.needs("root")
+def test_as_root(): pass
+
+def test_with_data(needs_real_data): pass
 """
 SWEEP = """
 import pytest
@@ -36,9 +41,10 @@ def list_names(result: pytest.RunResult) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("suite", "names"), [("default", ["test_fast"]), ("integration", ["test_slow", "test_with_a_peer"])]
+    ("suite", "names"),
+    [("default", ["test_fast"]), ("integration", ["test_slow", "test_with_a_peer", "test_as_root", "test_with_data"])],
 )
-def test_slow_tests_and_those_with_peers_are_integration_tests(
+def test_slow_tests_and_those_with_needs_are_integration_tests(
     pytester: pytest.Pytester, suite: str, names: list[str]
 ) -> None:
     assert list_names(collect(pytester, TESTS, f"--suite={suite}")) == names
