@@ -4,9 +4,17 @@ from __future__ import annotations
 
 import json
 from typing import Any
+from unittest import mock
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.infrastructure.http.session import RetryPolicy
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
+
+_compute_delay = RetryPolicy.compute_delay
+without_retry_delays = mock.patch.object(
+    RetryPolicy, "compute_delay", lambda *arguments, **options: _compute_delay(*arguments, **options) and 0.0
+)
+"""A decorator for a test in which failed requests are retried as often as usual, but without waiting."""
 
 
 def run_config(

@@ -21,6 +21,7 @@ from tests.core.sync.helpers import (
     get_values,
     remove_override,
     set_override,
+    without_retry_delays,
 )
 from tests.support.clocks import ManualClock
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Interceptor, snapshot_contents
@@ -242,6 +243,7 @@ def test_unwritable_file_does_not_block_the_others(cli: CommandLine, nodes_dir: 
     assert "use_syslog: false" in (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text()
 
 
+@without_retry_delays
 def test_unreachable_configdb_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     before = snapshot_contents(nodes_dir)
     code, text = sync(cli, nodes_dir, "--configdb", "http://127.0.0.1:9")

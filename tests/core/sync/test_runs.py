@@ -18,6 +18,7 @@ from configdb_sync.infrastructure.store.lease import Lease
 from tests.core.sync.helpers import (
     get_values,
     set_override,
+    without_retry_delays,
 )
 from tests.support.addresses import resolve_address
 from tests.support.clocks import ManualClock
@@ -355,6 +356,7 @@ class TestStages:
         assert sync("--failure-policy", "configdb").code == ExitCode.PARTIAL
         assert sync("--stage", "main", "--failure-policy", "all").code == ExitCode.USAGE
 
+    @without_retry_delays
     def test_unreachable_configdb_fails_the_pre_stage(self, sync: Sync) -> None:
         unreachable_options = ("--configdb", "http://127.0.0.1:9")
         result = sync("--stage", "pre", *unreachable_options)
