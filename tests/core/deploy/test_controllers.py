@@ -18,13 +18,14 @@ from tests.core.deploy.controllers import (
     set_online,
     start_controllers,
 )
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
 def node_count() -> int:
-    return 4
+    return 3
 
 
 @pytest.fixture
@@ -32,11 +33,12 @@ def controller_count() -> int:
     return 3
 
 
-@pytest.fixture(autouse=True)
-def _run_controllers(fuel: FuelCloud) -> None:
+@pytest.fixture
+def fuel(fuel: FuelCloud) -> FuelCloud:
     start_controllers(fuel)
     # Options run Fuel's tasks here, as before 9.2. `test_direct` has the other way.
     fuel.remove_task("create_resources")
+    return fuel
 
 
 def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> None:
@@ -78,12 +80,16 @@ def test_good_option_is_read_and_the_result_names_the_checks(fuel: FuelCloud) ->
     assert fuel.get_node(3).processes["keystone-main"].options == {"token/expiration": 7200}
 
 
-def test_quorum_is_required_again_after_a_failed_batch_unless_it_never_was(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("workers", 5, node=2)
-    fuel.engine.failing.add(("2", "update_hosts"))
-    assert (len(fuel.env.deploy().errors), fuel.get_node(2).quorum_policy) == (1, "stop")
-    fuel.get_node(2).quorum_policy = "ignore"
-    assert (len(fuel.env.deploy().errors), fuel.get_node(2).quorum_policy) == (1, "ignore")
+@pytest.mark.parametrize("policy", ["stop", "ignore"])
+def test_quorum_is_required_again_after_a_failed_batch_unless_it_never_was(
+    controllers: MemoryCloud, policy: str
+) -> None:
+    node = controllers.nodes["2"]
+    node.quorum_policy = policy
+    controllers.engine.actions["nova"] = lambda _: setattr(node, "quorum_policy", "ignore")
+    controllers.engine.failing.add(("2", "update_hosts"))
+    controllers.override("workers", 5, "2")
+    assert (len(controllers.deploy().errors), node.quorum_policy) == (1, policy)
 
 
 @pytest.mark.sample("True")
@@ -108,6 +114,7 @@ def test_way_back_works_after_all_controllers_broke_together(fuel: FuelCloud) ->
     assert list_serving(fuel) == [1, 2, 3]
 
 
+@pytest.mark.parametrize("node_count", [4])
 def test_way_back_reverts_all_begun_keys_and_never_brings_one_back(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
     fuel.env.overrides.set(GOOD_OPTION, 7200, role="controller")
@@ -156,11 +163,11 @@ def test_resumed_rollout_does_not_activate_a_value_that_was_withdrawn(fuel: Fuel
     fuel.deploy()
 
 
-def test_accepted_stop_counts_only_once_the_node_is_deployed(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
-    assert fuel.env.deploy().errors
-    assert fuel.env.deploy(allow_stop="nova-*", confirm=lambda _: False).is_declined
-    assert list_outages(fuel, "--last")
+def test_accepted_stop_counts_only_once_the_node_is_deployed(controllers: MemoryCloud) -> None:
+    controllers.override("workers", BAD, "123")
+    assert controllers.deploy().errors
+    assert controllers.deploy(allow_stop=["nova-*"], confirm=lambda _: False).is_declined
+    assert controllers.journal.stopped_services == {"1": {SERVICE}}
 
 
 class TestWeakCluster:
@@ -170,17 +177,28 @@ class TestWeakCluster:
         set_online(fuel, 3, is_online=fault != "offline")
         fuel.get_node(3).is_reachable &= fault != "unreachable"
         fuel.get_node(3).stop(fault)
-        fuel.env.overrides.set("workers", 5, node=[1, 2, 4])
+        fuel.env.overrides.set("workers", 5, node=1)
         with pytest.raises(DegradedClusterError, match=rf"{fault}.*\(node 3\)"):
             fuel.env.deploy()
         assert fuel.cloud.read(1)["workers"] != 5
+        assert fuel.deploy(allow_degraded=True).deployed_ids == ("1",)
+
+    @pytest.mark.parametrize("node_count", [4])
+    def test_stops_neither_a_compute_nor_a_noop_run(self, fuel: FuelCloud) -> None:
+        set_online(fuel, 3, is_online=False)
+        fuel.env.overrides.set("workers", 5, node=[1, 4])
         fuel.deploy(role="compute")
         fuel.deploy(noop=True)
-        assert fuel.deploy(allow_degraded=True).deployed_ids == ("1", "2")
 
+    def test_consent_covers_every_batch(self, controllers: MemoryCloud) -> None:
+        controllers.nodes["3"].stop(SERVICE)
+        controllers.override("workers", 5, "12")
+        assert controllers.deploy(allow_degraded=True).deployed_ids == ("1", "2")
+
+    @pytest.mark.parametrize("node_count", [4])
     def test_offline_compute_is_no_obstacle(self, fuel: FuelCloud) -> None:
         set_online(fuel, 4, is_online=False)
-        fuel.env.overrides.set("workers", 5, role="controller")
+        fuel.env.overrides.set("workers", 5, node=1)
         fuel.deploy()
 
     def test_member_that_goes_offline_meanwhile_stops_the_rollout(self, fuel: FuelCloud) -> None:
@@ -190,14 +208,15 @@ class TestWeakCluster:
         assert (report.exit_code, fuel.list_batches(), fuel.cloud.read(2)["workers"]) == (ExitCode.UNSAFE, ["1"], 2)
         go_back(fuel, f"Next: {report.way_back}")
 
-    def test_harm_to_a_peer_fails_even_the_last_batch(self, fuel: FuelCloud) -> None:
-        fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("nova-scheduler")
-        fuel.env.overrides.set("workers", 5, node=1)
-        result = fuel.cloud.cli("deploy", "--yes")
-        assert (result.code, "unhealthy on node 3" in result.out) == (ExitCode.PARTIAL, True)
-        del fuel.engine.actions["logging"]
-        go_back(fuel, result.out)
-        assert list_serving(fuel) == [1, 2, 3]
+    def test_harm_to_a_peer_fails_even_the_last_batch(self, controllers: MemoryCloud) -> None:
+        controllers.engine.actions["update_hosts"] = lambda _: controllers.nodes["3"].stop(SERVICE)
+        controllers.override("workers", 5, "1")
+        report = controllers.deploy()
+        assert (report.exit_code, "unhealthy on node 3" in report.errors[0].message) == (ExitCode.PARTIAL, True)
+
+        del controllers.engine.actions["update_hosts"]
+        controllers.override("workers", None, "1")
+        assert (controllers.deploy().exit_code, controllers.list_values("workers")) == (ExitCode.OK, [2, 2, 2])
 
     @pytest.mark.sample("sync")
     @pytest.mark.parametrize("command", ["status", "sync", "watch --apply", "deploy --yes --noop"])
@@ -215,27 +234,29 @@ class TestWeakCluster:
         go_back(fuel, output)
         assert list_serving(fuel) == [1, 2, 3]
 
-    def test_broken_member_itself_can_be_deployed(self, fuel: FuelCloud) -> None:
-        fuel.get_node(3).stop("heat-api")
-        fuel.env.overrides.set("workers", 5, role="controller")
-        fuel.deploy(node=3)
+    def test_broken_member_itself_can_be_deployed(self, controllers: MemoryCloud) -> None:
+        controllers.nodes["3"].stop(SERVICE)
+        controllers.override("workers", 5, "123")
+        controllers.selected_ids = ["3"]
+        assert controllers.deploy().exit_code == ExitCode.OK
 
-    def test_going_back_needs_no_option(self, fuel: FuelCloud) -> None:
-        set_online(fuel, 3, is_online=False)
-        fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
-        assert fuel.env.deploy(allow_degraded=True).errors
-        assert fuel.cloud.cli("deploy", "--yes", "--retry").code == ExitCode.UNSAFE
-        fuel.env.overrides.unset(BAD_VALUES[0][0], role="controller")
-        fuel.deploy()
+    def test_going_back_needs_no_option(self, controllers: MemoryCloud) -> None:
+        controllers.set_offline("3")
+        controllers.override(OPTION, BAD, "123")
+        assert controllers.deploy(redeploy=True, allow_degraded=True).errors
+        with pytest.raises(DegradedClusterError):
+            controllers.deploy(redeploy=True, retry=True)
+        controllers.override(OPTION, None, "123")
+        assert controllers.deploy(redeploy=True).exit_code == ExitCode.OK
 
     def test_intended_stop_does_not_block_the_next_member(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set(*BAD_VALUES[3][:2], role="controller")
-        assert fuel.deploy(allow_stop="heat-engine").deployed_ids == ("1", "2", "3")
+        fuel.env.overrides.set(*BAD_VALUES[3][:2], node=[1, 2])
+        assert fuel.deploy(allow_stop="heat-engine").deployed_ids == ("1", "2")
 
 
 def test_routing_agent_is_restarted_only_with_consent(fuel: FuelCloud) -> None:
     agent = fuel.get_node(1).processes["neutron-l3-agent"]
-    fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, role="controller")
+    fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, node=[1, 2])
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1"])
     assert "requires `configdb-sync deploy --allow-agent-restart" in result.out

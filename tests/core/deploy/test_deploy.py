@@ -23,12 +23,13 @@ from configdb_sync.api import (
     TransactionResult,
     UndeployedChangesError,
 )
-from configdb_sync.core.deploy.execute.fuel_transactions import PENDING_SECONDS
+from configdb_sync.core.deploy.execute.fuel_transactions import PENDING_SECONDS, FuelTransactions
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.store.schema import ROLLOUTS, TRACKED_NODES
-from tests.core.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud, Interrupter, on_all_releases
+from tests.core.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud, on_all_releases
 from tests.core.deploy.controllers import set_online
+from tests.core.deploy.memory_cloud import MemoryCloud
 from tests.support.command_line import snapshot
 from tests.support.transactions import STAGE_TASKS
 
@@ -306,22 +307,23 @@ def test_node_that_goes_offline_before_its_batch_stops_the_rollout(fuel: FuelClo
     assert ("node 3 could not be synced" in report.errors[0].message, fuel.list_batches()) == (True, ["2"])
 
 
-@pytest.mark.slow
-def test_ready_transaction_that_dropped_a_node_is_a_failure(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
-    fuel.env.overrides.set("workers", 9, node=2)
-    start_tasks = fuel.engine.start_tasks
+def test_ready_transaction_that_dropped_a_node_is_a_failure(
+    computes: MemoryCloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    computes.override("workers", 9, "2")
+    start_tasks = computes.engine.start_tasks
 
     def start_without_node(request: object) -> object:
-        fuel.nailgun.get_node("2")["online"] = False
+        computes.nailgun.get_node("2")["online"] = False
         reply = start_tasks(request)  # type: ignore[arg-type]
-        fuel.nailgun.get_node("2")["online"] = True
+        computes.nailgun.get_node("2")["online"] = True
         return reply
 
-    monkeypatch.setattr(fuel.engine, "start_tasks", start_without_node)
-    report = fuel.env.deploy()
+    monkeypatch.setattr(computes.engine, "start_tasks", start_without_node)
+    report = computes.deploy()
     (transaction,) = report.transactions
     assert (transaction.status, transaction.group_nodes(TaskStatus.MISSING)) == ("ready", {"globals": ["2"]})
-    assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["2"])
+    assert (report.exit_code, computes.list_undeployed()) == (ExitCode.PARTIAL, "2")
 
 
 @pytest.mark.slow
@@ -513,20 +515,17 @@ def test_change_of_a_rule_that_another_one_covers_affects_no_node(fuel: FuelClou
     assert fuel.list_remaining() == ["3"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("body", [b"{", b'{"stopped_services": {"2": ["\xff"]}}'], ids=["truncated", "not UTF-8"])
-def test_damaged_journal_is_refused_until_its_row_is_deleted(fuel: FuelCloud, body: bytes) -> None:
-    fuel.env.overrides.set("workers", 5, node=2)
-    with pytest.raises(KeyboardInterrupt):
-        fuel.env.deploy(listener=Interrupter())
-    fuel.engine.advance()
-    with closing(fuel.env.session.open_database()) as database:
-        database.write(lambda connection: connection.execute(ROLLOUTS.update().values(body=body)))
-        with pytest.raises(DamagedStateError, match="journal"):
-            fuel.env.deploy()
-        database.write(lambda connection: connection.execute(ROLLOUTS.delete()))
-    fuel.deploy()
-    assert fuel.list_remaining() == []
+def test_damaged_journal_is_refused_until_its_row_is_deleted(computes: MemoryCloud, body: bytes) -> None:
+    computes.override("workers", 5, "2")
+    computes.deploy_until(FuelTransactions, "follow")
+    computes.engine.advance()
+    database = computes.tracker.database
+    database.write(lambda connection: connection.execute(ROLLOUTS.update().values(body=body)))
+    with pytest.raises(DamagedStateError, match="journal"):
+        computes.deploy()
+    database.write(lambda connection: connection.execute(ROLLOUTS.delete()))
+    assert (computes.deploy().exit_code, computes.list_undeployed()) == (ExitCode.OK, "")
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from unittest import mock
 import pytest
 
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.show.report_text import render_rollout_report
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.errors import NodeError, UnsafeError
@@ -22,10 +23,12 @@ from tests.core.deploy.controllers import (
     start_controllers,
 )
 from tests.core.deploy.faults import break_script, interrupt_after
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
 
 pytestmark = pytest.mark.slow
 
 NEW_KEY, MANAGED_KEY = map(format_option_key, (NEW_OPTION, MANAGED_OPTION))
+OTHER_OPTION = "nova.conf:DEFAULT/other"
 BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]
 
 
@@ -39,9 +42,16 @@ def controller_count() -> int:
     return 3
 
 
-@pytest.fixture(autouse=True)
-def _run_controllers(fuel: FuelCloud) -> None:
+@pytest.fixture
+def fuel(fuel: FuelCloud) -> FuelCloud:
     start_controllers(fuel)
+    return fuel
+
+
+def run_one_task(cloud: MemoryCloud) -> None:
+    """Run a task of Fuel by hand on node 1. It could have written an option, but does not."""
+    cloud.client.run_tasks(cloud.nailgun.env, ["1"], ["update_hosts"], noop=False)
+    cloud.engine.advance()
 
 
 def list_writes(fuel: FuelCloud) -> list[str]:
@@ -109,13 +119,13 @@ def test_rollback_that_does_not_help_is_not_called_a_recovery(fuel: FuelCloud, f
 
 
 @pytest.mark.parametrize("redeploy", [False, True])
-def test_several_values_need_a_provider_that_writes_them_all(fuel: FuelCloud, redeploy: bool) -> None:
-    fuel.env.overrides.set("nova.conf:DEFAULT/pci_alias", ["a", "b"], node=4, new_key=True, change_type=True)
+def test_several_values_need_a_provider_that_writes_them_all(computes: MemoryCloud, redeploy: bool) -> None:
+    computes.override(OPTION, ["a", "b"], "1")
     with pytest.raises(SettingsError, match="only one line per option"):
-        fuel.env.deploy(redeploy=redeploy)
-    fuel.get_node(4).writes_lists = True
-    fuel.deploy(redeploy=redeploy)
-    assert (fuel.read_nova(4)["DEFAULT/pci_alias"], len(fuel.list_batches())) == (["a", "b"], redeploy)
+        computes.deploy(redeploy=redeploy)
+    computes.nodes["1"].writes_lists = True
+    assert computes.deploy(redeploy=redeploy).exit_code == ExitCode.OK
+    assert (computes.list_values()[0], len(computes.engine.starts)) == (["a", "b"], redeploy)
 
 
 @pytest.mark.sample("settings0-None", "settings2-configuration.rabbitmq", "settings4-valeu")
@@ -141,20 +151,18 @@ def test_plan_says_why_fuel_might_change_the_lines(
     assert reason is None or reason in plan.task_reasons["4"]
 
 
-@pytest.mark.sample("own_entry0")
 @pytest.mark.parametrize("own_entry", [{"value": "ext4"}, {"ensure": "absent"}])
-def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud, own_entry: dict[str, str]) -> None:
+def test_options_that_fuels_task_skips_are_written_and_reverted(
+    computes: MemoryCloud, own_entry: dict[str, str]
+) -> None:
     """One entry with ``notify`` makes the task ``create_resources`` write nothing."""
-    entries = {NEW_OPTION: own_entry, "a/b": {"value": 1, "notify": "Service[nova-compute]"}}
-    fuel.cloud.rewrite(4, configuration={"nova_config": entries})
-    fuel.cloud.sync()
-    fuel.engine.actions["create_resources"] = lambda _: None
-    fuel.env.overrides.set(NEW_KEY, "xfs", node=4)
-    fuel.deploy(redeploy=True)
-    assert fuel.read_nova(4)[NEW_OPTION] == "xfs"
-    fuel.env.overrides.unset(NEW_KEY, node=4)
-    fuel.deploy()
-    assert fuel.read_nova(4).get(NEW_OPTION) == own_entry.get("value")
+    entries = {TITLE: own_entry, "a/b": {"value": 1, "notify": "Service[nova-api]"}}
+    computes.set_fuel_values("1", configuration={"nova_config": entries})
+    del computes.engine.actions["create_resources"]
+    computes.override(OPTION, "xfs", "1")
+    assert (computes.deploy(redeploy=True).exit_code, computes.list_values()[0]) == (ExitCode.OK, "xfs")
+    computes.override(OPTION, None, "1")
+    assert (computes.deploy().exit_code, computes.list_values()[0]) == (ExitCode.OK, own_entry.get("value"))
 
 
 def test_steps_for_uninstalling_give_the_services_their_own_values_again(fuel: FuelCloud) -> None:
@@ -222,15 +230,14 @@ def test_removal_after_a_rollback_needs_tasks_only_if_fuel_may_have_written_the_
     assert "not deployed" not in fuel.cloud.cli("override", "list").out
 
 
-def test_service_that_is_already_down_is_started_only_by_the_tasks(fuel: FuelCloud) -> None:
-    node = fuel.get_node(4)
-    node.stop(NOVA)
-    fuel.env.overrides.set(NEW_KEY, 600, node=4)
-    assert "none was started (node 4)" in fuel.cloud.cli("deploy", "--yes").out
-    assert (node.options[NEW_OPTION], NOVA in node.processes, fuel.list_remaining()) == (600, False, [])
-    fuel.env.overrides.set(NEW_KEY, 700, node=4)
-    fuel.deploy(redeploy=True)
-    assert fuel.read_nova(4)[NEW_OPTION] == 700
+def test_service_that_is_already_down_is_started_only_by_the_tasks(computes: MemoryCloud) -> None:
+    node = computes.nodes["1"]
+    node.stop(SERVICE)
+    computes.override(OPTION, 600, "1")
+    assert "none was started (node 1)" in " ".join(render_rollout_report(computes.deploy()))
+    assert (node.options[TITLE], SERVICE in node.processes, computes.list_undeployed()) == (600, False, "")
+    computes.override(OPTION, 700, "1")
+    assert (computes.deploy(redeploy=True).exit_code, computes.list_values()[0]) == (ExitCode.OK, 700)
 
 
 def test_expired_option_goes_back_without_a_task(fuel: FuelCloud) -> None:
@@ -255,40 +262,36 @@ def test_set_and_lookup_name_the_file_that_wins(fuel: FuelCloud) -> None:
     )
 
 
-def test_service_that_the_tasks_have_started_must_survive_its_option(fuel: FuelCloud) -> None:
-    fuel.get_node(4).stop(NOVA)
-    fuel.get_node(4).bad_values = {"bad": NOVA}
-    fuel.env.overrides.set(NEW_KEY, "bad", node=4)
-    assert (fuel.env.deploy(redeploy=True).exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
+def test_service_that_the_tasks_have_started_must_survive_its_option(computes: MemoryCloud) -> None:
+    computes.nodes["1"].stop(SERVICE)
+    computes.override(OPTION, BAD, "1")
+    assert (computes.deploy(redeploy=True).exit_code, computes.list_undeployed()) == (ExitCode.PARTIAL, "1")
 
 
-@pytest.mark.sample("True-6")
-@pytest.mark.parametrize("node_count", [6])
 @pytest.mark.parametrize("redeploy", [False, True])
-def test_node_whose_service_is_down_does_not_clear_a_value_for_a_whole_batch(fuel: FuelCloud, redeploy: bool) -> None:
-    fuel.get_node(4).stop(NOVA)
-    for node_id in (4, 5, 6):
-        fuel.get_node(node_id).bad_values = {"bad": NOVA}
-    processes = dict(fuel.get_node(6).processes)
-    fuel.env.overrides.set(MANAGED_KEY, "bad", role="compute")
-    report = fuel.env.deploy(batch=2, redeploy=redeploy)
-    assert [batch.node_ids for batch in report.plan.batches] == [["5"], ["4", "6"]]
-    assert (report.exit_code, fuel.get_node(6).processes) == (ExitCode.PARTIAL, processes)
+def test_node_whose_service_is_down_does_not_clear_a_value_for_a_whole_batch(
+    computes: MemoryCloud, redeploy: bool
+) -> None:
+    computes.nodes["1"].stop(SERVICE)
+    processes = dict(computes.nodes["3"].processes)
+    computes.override(OPTION, BAD, "123")
+    report = computes.deploy(redeploy=redeploy)
+    assert [batch.node_ids for batch in report.plan.batches] == [["2"], ["1", "3"]]
+    assert (report.exit_code, computes.nodes["3"].processes) == (ExitCode.PARTIAL, processes)
 
 
-def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(fuel: FuelCloud) -> None:
-    node, list_healthy = fuel.get_node(4), HealthMonitor.list_healthy
-    node.stop(NOVA)
-    node.bad_values = {"bad": NOVA}
+def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(computes: MemoryCloud) -> None:
+    node, list_healthy = computes.nodes["1"], HealthMonitor.list_healthy
+    node.stop(SERVICE)
 
     def miss_reply(*arguments: Any) -> object:
         with mock.patch.object(node, "is_reachable", new=False):
             return list_healthy(*arguments)
 
-    fuel.env.overrides.set(NEW_KEY, "bad", node=4)
+    computes.override(OPTION, BAD, "1")
     with mock.patch.object(HealthMonitor, "list_healthy", miss_reply):
-        assert (fuel.env.deploy(redeploy=True).exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
-    assert NOVA in node.processes
+        assert (computes.deploy(redeploy=True).exit_code, computes.list_undeployed()) == (ExitCode.PARTIAL, "1")
+    assert SERVICE in node.processes
 
 
 def test_option_that_changes_during_its_tasks_is_not_activated(fuel: FuelCloud) -> None:
@@ -299,35 +302,36 @@ def test_option_that_changes_during_its_tasks_is_not_activated(fuel: FuelCloud) 
     assert (NEW_OPTION in fuel.read_nova(4), fuel.list_remaining()) == (False, ["4"])
 
 
-@pytest.mark.parametrize("node_count", [6])
-def test_canary_whose_daemon_has_not_read_the_value_stops_the_rollout(fuel: FuelCloud) -> None:
-    fuel.get_node(4).unmanaged = {NOVA}
-    fuel.env.overrides.set(NEW_KEY, 600, role="compute")
-    report = fuel.env.deploy(batch=2, redeploy=True)
-    assert (report.exit_code, list(report.undeployed), len(report.transactions)) == (ExitCode.PARTIAL, ["4"], 1)
-    assert "Not started: nodes 5, 6" in render_rollout_report(report)
+def test_canary_whose_daemon_has_not_read_the_value_stops_the_rollout(computes: MemoryCloud) -> None:
+    computes.nodes["1"].unmanaged = {SERVICE}
+    computes.override(OPTION, 600, "123")
+    report = computes.deploy(redeploy=True)
+    assert (report.exit_code, list(report.undeployed), len(report.transactions)) == (ExitCode.PARTIAL, ["1"], 1)
+    assert "Not started: nodes 2, 3" in render_rollout_report(report)
 
 
 class TestInterruption:
-    def test_changing_one_override_keeps_the_old_lines_of_the_others(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
-        interrupt_after(fuel, "ensure_options")
-        fuel.run_by_hand("1", "globals", force=True)
-        fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
-        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+    def test_changing_one_override_keeps_the_old_lines_of_the_others(self, controllers: MemoryCloud) -> None:
+        controllers.override(OPTION, BAD, "1")
+        controllers.override(OTHER_OPTION, 7200, "1")
+        controllers.deploy_until(ServiceSupervisor, "reload_options")
+        run_one_task(controllers)
+        controllers.override(OTHER_OPTION, 3600, "1")
+        assert (controllers.deploy().rolled_back_ids, controllers.list_values()) == (("1",), [None] * 3)
 
-    def test_changing_one_override_keeps_the_old_lines_of_an_unreachable_node(self, fuel: FuelCloud) -> None:
-        node = fuel.get_node(1)
-        node.write_options({"DEFAULT/scheduler_driver": "by hand"})
-        fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
-        interrupt_after(fuel, "ensure_options")
-        fuel.run_by_hand("1", "globals", force=True)
-        fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
+    def test_changing_one_override_keeps_the_old_lines_of_an_unreachable_node(self, controllers: MemoryCloud) -> None:
+        node = controllers.nodes["1"]
+        node.write_options({TITLE: "by hand"})
+        controllers.override(OPTION, BAD, "1")
+        controllers.override(OTHER_OPTION, 7200, "1")
+        controllers.deploy_until(ServiceSupervisor, "reload_options")
+        run_one_task(controllers)
+        controllers.override(OTHER_OPTION, 3600, "1")
         node.is_reachable = False
-        assert fuel.env.deploy().exit_code is ExitCode.PARTIAL
+        assert controllers.deploy().exit_code is ExitCode.PARTIAL
         node.is_reachable = True
-        fuel.env.deploy()
-        assert (node.options["DEFAULT/scheduler_driver"], list_serving(fuel)) == ("by hand", [1, 2, 3])
+        controllers.deploy()
+        assert (node.options[TITLE], controllers.list_values()) == ("by hand", ["by hand", None, None])
 
     def test_changing_one_override_starts_the_daemon_that_another_has_stopped(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
@@ -364,11 +368,11 @@ class TestInterruption:
         assert fuel.env.deploy().rolled_back_ids == ("1",)
         assert 1 in list_serving(fuel)
 
-    def test_old_lines_outlast_fuels_tasks_while_the_override_stands(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
-        interrupt_after(fuel, "ensure_options")
-        fuel.run_by_hand("1", "globals", force=True)
-        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+    def test_old_lines_outlast_fuels_tasks_while_the_override_stands(self, controllers: MemoryCloud) -> None:
+        controllers.override(OPTION, BAD, "1")
+        controllers.deploy_until(ServiceSupervisor, "reload_options")
+        run_one_task(controllers)
+        assert (controllers.deploy().rolled_back_ids, controllers.list_values()) == (("1",), [None] * 3)
 
     def test_recorded_success_does_not_outlast_a_rollback(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(NEW_KEY, 600, node=4)
@@ -381,23 +385,28 @@ class TestInterruption:
         assert [status.progress.split()[0] for status in fuel.env.overrides.list()] == ["blocked"]
 
     @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
-    def test_batch_stays_open_until_it_is_safe(self, fuel: FuelCloud, missing: str) -> None:
-        fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, node=1)
-        interrupt_after(fuel, "ensure_options", check="true", allow_agent_restart=True)
-        processes = dict(fuel.get_node(1).processes)
-        set_online(fuel, 3, is_online=missing != "peer")
+    def test_batch_stays_open_until_it_is_safe(self, controllers: MemoryCloud, missing: str) -> None:
+        for member in controllers.nodes.values():
+            member.start("neutron-l3-agent")
+        node = controllers.nodes["1"]
+        controllers.override("neutron.conf:DEFAULT/dhcp_lease_duration", 90, "1")
+        controllers.deploy_until(ServiceSupervisor, "reload_options", check="true", allow_agent_restart=True)
+        processes = dict(node.processes)
+        if missing == "peer":
+            controllers.set_offline("3")
         with pytest.raises(UnsafeError):
-            fuel.env.deploy(check=None if missing == "check" else "true", allow_agent_restart=missing != "consent")
-        assert fuel.get_node(1).processes == processes
-        assert fuel.deploy(check="true", allow_agent_restart=True, allow_degraded=True).deployed_ids == ("1",)
+            controllers.deploy(check=None if missing == "check" else "true", allow_agent_restart=missing != "consent")
+        assert node.processes == processes
+        report = controllers.deploy(check="true", allow_agent_restart=True, allow_degraded=True)
+        assert (report.exit_code, report.deployed_ids) == (ExitCode.OK, ("1",))
 
-    def test_old_lines_outlast_a_rollback_that_could_not_reach_the_node(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
-        interrupt_after(fuel, "ensure_options")
-        fuel.get_node(1).is_reachable = False
-        assert fuel.env.deploy().rolled_back_ids == ()
-        fuel.get_node(1).is_reachable = True
-        assert (fuel.env.deploy(retry=True).rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+    def test_old_lines_outlast_a_rollback_that_could_not_reach_the_node(self, controllers: MemoryCloud) -> None:
+        controllers.override(OPTION, BAD, "1")
+        controllers.deploy_until(ServiceSupervisor, "reload_options")
+        controllers.nodes["1"].is_reachable = False
+        assert controllers.deploy().rolled_back_ids == ()
+        controllers.nodes["1"].is_reachable = True
+        assert (controllers.deploy(retry=True).rolled_back_ids, controllers.list_values()) == (("1",), [None] * 3)
 
     def test_old_lines_do_not_replace_newer_ones_of_fuel(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(MANAGED_KEY, 9, node=4)
@@ -426,12 +435,12 @@ class TestInterruption:
         assert (report.exit_code, report.rolled_back_ids, list_serving(fuel)) == (ExitCode.PARTIAL, ("1",), [1, 2, 3])
         assert list_writes(fuel) == ["1"]
 
-    def test_value_that_was_replaced_meanwhile_is_never_read(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
-        interrupt_after(fuel, "ensure_options")
-        fuel.env.overrides.set(BAD_KEY, "good", node=1)
-        report = fuel.deploy()
-        assert (report.deployed_ids, report.rolled_back_ids) == (("1",), ())
+    def test_value_that_was_replaced_meanwhile_is_never_read(self, controllers: MemoryCloud) -> None:
+        controllers.override(OPTION, BAD, "1")
+        controllers.deploy_until(ServiceSupervisor, "reload_options")
+        controllers.override(OPTION, "good", "1")
+        report = controllers.deploy()
+        assert (report.exit_code, report.deployed_ids, report.rolled_back_ids) == (ExitCode.OK, ("1",), ())
 
 
 @pytest.mark.parametrize("node_count", [6])
@@ -503,26 +512,25 @@ def test_node_whose_services_cannot_be_checked_does_not_stop_the_rollback_of_the
     assert fuel.list_remaining() == ["5", "6"]
 
 
-def test_nothing_is_written_until_an_earlier_rollback_is_finished(fuel: FuelCloud) -> None:
-    node, broken = fuel.get_node(4), break_script(fuel, 4, "restore")
+def test_nothing_is_written_until_an_earlier_rollback_is_finished(computes: MemoryCloud) -> None:
+    node = computes.nodes["1"]
+    node.broken_scripts.add("restore")
     old_options = dict(node.options)
-    fuel.env.overrides.set(NEW_KEY, 600, node=4)
-    assert fuel.env.deploy(check="false").rolled_back_ids == ()
-    fuel.env.overrides.set(NEW_KEY, 700, node=4)
-    result = fuel.cloud.cli("deploy", "--yes", "--check", "true")
-    assert "cannot finish an earlier rollback on node 4" in result.out + result.err
-    assert (result.code != ExitCode.OK, list_writes(fuel), node.saved_options) == (True, ["4"], old_options)
-    broken.clear()
-    fuel.deploy(check="true")
-    assert fuel.read_nova(4)[NEW_OPTION] == 700
+    computes.override(OPTION, 600, "1")
+    assert computes.deploy(check="false").rolled_back_ids == ()
+    computes.override(OPTION, 700, "1")
+    assert "cannot finish an earlier rollback on node 1" in computes.deploy(check="true").errors[0].message
+    assert (node.options[TITLE], node.saved_options) == (600, old_options)
+    node.broken_scripts.clear()
+    assert (computes.deploy(check="true").exit_code, computes.list_values()[0]) == (ExitCode.OK, 700)
 
 
-def test_check_that_cannot_be_started_is_a_failure(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+def test_check_that_cannot_be_started_is_a_failure(computes: MemoryCloud) -> None:
+    computes.override(OPTION, 600, "1")
     # The kernel refuses an argument of this length.
-    report = fuel.env.deploy(check="true " + "x" * 3_000_000)
+    report = computes.deploy(check="true " + "x" * 3_000_000)
     assert "could not be started" in report.errors[0].message
-    assert (report.deployed_ids, NEW_OPTION in fuel.read_nova(4)) == ((), False)
+    assert (report.deployed_ids, computes.list_values()[0]) == ((), None)
 
 
 def test_form_that_the_warning_suggests_for_a_raw_override_reaches_the_service(fuel: FuelCloud) -> None:

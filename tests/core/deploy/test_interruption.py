@@ -6,9 +6,11 @@ import pytest
 
 from configdb_sync.api import ExitCode, ServiceStoppedError, SettingsError
 from configdb_sync.basics.common import failpoints
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.errors import RunOutcomeUnknownError
 from tests.core.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.faults import interrupt
+from tests.core.deploy.memory_cloud import MemoryCloud
 from tests.support import processes
 
 pytestmark = pytest.mark.slow
@@ -119,9 +121,9 @@ def test_resumed_noop_does_not_stand_for_a_newer_value(fuel: FuelCloud) -> None:
     assert [transaction.is_resumed for transaction in fuel.deploy(noop=True).transactions] == [True, False]
 
 
-def test_change_saved_in_fuel_does_not_fail_a_rollout_that_was_complete(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("workers", 9, node=2)
-    interrupt(fuel)
-    fuel.engine.advance()
-    fuel.engine.save_setting("logging")
-    fuel.deploy()
+def test_change_saved_in_fuel_does_not_fail_a_rollout_that_was_complete(computes: MemoryCloud) -> None:
+    computes.override("workers", 9, "2")
+    computes.deploy_until(FuelTransactions, "follow")
+    computes.engine.advance()
+    computes.engine.save_setting("nova")
+    assert computes.deploy().exit_code == ExitCode.OK

@@ -13,7 +13,8 @@ from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.errors import NailgunError, StateError
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers
-from tests.core.deploy.faults import break_script, interrupt, interrupt_after
+from tests.core.deploy.faults import interrupt, interrupt_after
+from tests.core.deploy.memory_cloud import OPTION, MemoryCloud
 
 pytestmark = pytest.mark.slow
 
@@ -31,9 +32,10 @@ def controller_count() -> int:
     return 3
 
 
-@pytest.fixture(autouse=True)
-def _run_controllers(fuel: FuelCloud) -> None:
+@pytest.fixture
+def fuel(fuel: FuelCloud) -> FuelCloud:
     start_controllers(fuel)
+    return fuel
 
 
 @pytest.mark.sample("False-a new value", "True-an expiry")
@@ -58,12 +60,14 @@ def test_way_back_does_not_undo_a_correction(fuel: FuelCloud, correction: str, h
 
 
 @pytest.mark.parametrize("is_corrected", [False, True])
-def test_way_back_after_a_resumed_transaction_undoes_only_what_it_tried(fuel: FuelCloud, is_corrected: bool) -> None:
-    fuel.env.overrides.set("workers", 9, node=4)
-    interrupt(fuel)
+def test_way_back_after_a_resumed_transaction_undoes_only_what_it_tried(
+    computes: MemoryCloud, is_corrected: bool
+) -> None:
+    computes.override("workers", 9, "1")
+    computes.deploy_until(FuelTransactions, "follow")
     if is_corrected:
-        fuel.env.overrides.set("workers", 4, node=4)
-    way_back = fuel.env.deploy(check="false").way_back
+        computes.override("workers", 4, "1")
+    way_back = computes.deploy(check="false").way_back
     assert way_back is not None
     assert ("history undo" in way_back) is not is_corrected
 
@@ -113,7 +117,7 @@ def test_removed_node_of_a_direct_batch_is_no_failure(fuel: FuelCloud) -> None:
     assert (report.exit_code, report.way_back) == (ExitCode.OK, None)
 
 
-def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(fuel: FuelCloud) -> None:
+def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(computes: MemoryCloud) -> None:
     save = FuelTransactions.save
 
     def save_until_started(transactions: FuelTransactions, open_batch: OpenBatch | None) -> None:
@@ -121,17 +125,17 @@ def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(fuel: FuelC
             raise StateError("the disk is full", hint="free some space")
         save(transactions, open_batch)
 
-    fuel.env.overrides.set("workers", 9, node=4)
+    computes.override("workers", 9, "1")
     with mock.patch.object(FuelTransactions, "save", save_until_started):
-        report = fuel.env.deploy()
-    assert (fuel.list_batches(), list(report.undeployed), report.unstarted_ids) == (["4"], ["4"], [])
+        report = computes.deploy()
+    assert (len(computes.engine.starts), list(report.undeployed), report.unstarted_ids) == (1, ["1"], [])
     assert "has started, but cannot be recorded: the disk is full" in report.errors[0].message
 
 
-def test_late_rollback_is_reported(fuel: FuelCloud) -> None:
-    broken_nodes = break_script(fuel, 4, "restore")
-    fuel.env.overrides.set(NEW_KEY, 600, node=4)
-    fuel.env.deploy(check="false")
-    broken_nodes.clear()
-    notes = fuel.env.deploy(redeploy=True, check="true").details
+def test_late_rollback_is_reported(computes: MemoryCloud) -> None:
+    computes.nodes["1"].broken_scripts.add("restore")
+    computes.override(OPTION, 600, "1")
+    computes.deploy(check="false")
+    computes.nodes["1"].broken_scripts.clear()
+    notes = computes.deploy(redeploy=True, check="true").details
     assert any("an earlier rollback failed to restore" in note for note in notes)

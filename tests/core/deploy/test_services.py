@@ -8,7 +8,9 @@ import pytest
 
 from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError
 from configdb_sync.api.wiring import sources
+from configdb_sync.core.deploy.show.report_text import render_rollout_report
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
+from tests.core.deploy.memory_cloud import OPTION, SERVICE, MemoryCloud
 
 pytestmark = pytest.mark.slow
 
@@ -32,14 +34,16 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
     assert fuel.list_remaining() == ["1", "2"]
 
 
-def test_service_that_an_earlier_attempt_stopped_is_still_expected_until_the_stop_is_accepted(fuel: FuelCloud) -> None:
-    plant_task_that_stops_nova(fuel)
-    fuel.env.overrides.set("debug", True, node=2)
+def test_service_that_an_earlier_attempt_stopped_is_still_expected_until_the_stop_is_accepted(
+    computes: MemoryCloud,
+) -> None:
+    computes.engine.actions["update_hosts"] = lambda node_id: computes.nodes[node_id].stop(SERVICE)
+    computes.override("workers", 9, "1")
     for retry in (False, True):
-        assert [type(error) for error in fuel.env.deploy(retry=retry).errors] == [ServiceStoppedError]
-    fuel.deploy(retry=True, allow_stop="nova-*")
-    fuel.env.overrides.unset("debug", node=2)
-    fuel.deploy()
+        assert [type(error) for error in computes.deploy(retry=retry).errors] == [ServiceStoppedError]
+    assert computes.deploy(retry=True, allow_stop=["nova-*"]).exit_code == ExitCode.OK
+    computes.override("workers", None, "1")
+    assert computes.deploy().exit_code == ExitCode.OK
 
 
 def test_service_that_a_failed_transaction_left_stopped_is_named(fuel: FuelCloud) -> None:
@@ -48,15 +52,14 @@ def test_service_that_a_failed_transaction_left_stopped_is_named(fuel: FuelCloud
     assert [type(error) for error in fuel.env.deploy().errors] == [ServiceStoppedError, RolloutFailedError]
 
 
-@pytest.mark.parametrize("node_count", [4])
-def test_service_that_keeps_crashing_fails_only_its_node(fuel: FuelCloud) -> None:
-    fuel.engine.actions["update_hosts"] = lambda node_id: fuel.get_node(node_id).crashing.update(
-        [NOVA] if node_id == "4" else []
+def test_service_that_keeps_crashing_fails_only_its_node(computes: MemoryCloud) -> None:
+    computes.engine.actions["update_hosts"] = lambda node_id: computes.nodes[node_id].crashing.update(
+        [SERVICE] if node_id == "3" else []
     )
-    fuel.env.overrides.set("debug", True, role="compute")
-    report = fuel.env.deploy(batch=2)
+    computes.override("workers", 9, "123")
+    report = computes.deploy()
     assert [type(error) for error in report.errors] == [ServiceStoppedError]
-    assert (report.deployed_ids, fuel.list_remaining()) == (("2", "3"), ["4"])
+    assert (report.deployed_ids, computes.list_undeployed()) == (("1", "2"), "3")
 
 
 def test_service_that_comes_back_within_the_wait_passes(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -73,18 +76,17 @@ def test_service_that_comes_back_within_the_wait_passes(fuel: FuelCloud, monkeyp
     fuel.deploy()
 
 
-def test_node_that_does_not_respond_to_the_check_fails(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("debug", True, node=2)
-    node = fuel.get_node(2)
+def test_node_that_does_not_respond_to_the_check_fails(computes: MemoryCloud) -> None:
+    computes.override("workers", 9, "1")
+    node = computes.nodes["1"]
     node.is_reachable = False
-    assert ("cannot list the services on node 2" in fuel.env.deploy().errors[0].message, fuel.engine.starts) == (
-        True,
-        [],
-    )
+    assert "cannot list the services on node 1" in computes.deploy().errors[0].message
+    assert computes.engine.starts == []
+
     node.is_reachable = True
-    fuel.engine.actions["update_hosts"] = lambda _: setattr(node, "is_reachable", False)
-    (error,) = fuel.env.deploy().errors
-    assert ("cannot finish the health check on node 2" in error.message, fuel.list_remaining()) == (True, ["2"])
+    computes.engine.actions["update_hosts"] = lambda _: setattr(node, "is_reachable", False)
+    (error,) = computes.deploy().errors
+    assert ("cannot finish the health check on node 1" in error.message, computes.list_undeployed()) == (True, "1")
 
 
 def test_check_that_cannot_run_is_reported(fuel: FuelCloud) -> None:
@@ -136,19 +138,21 @@ def test_option_that_puppet_skipped_in_a_successful_task_is_not_deployed(fuel: F
     assert f"did not write {NEW_OPTION}" in error.message
     assert (fuel.list_batches(), fuel.list_remaining()) == (["2"], ["2", "3"])
     fuel.env.overrides.unset(invalid_key, role="compute")
-    fuel.deploy()
+    fuel.deploy(node=2)
     assert fuel.read_nova(2)[NEW_OPTION] == 600
 
 
-def test_resource_that_is_no_option_is_never_removed(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("configuration.package.htop.ensure", "present", node=2)
-    fuel.deploy()
-    fuel.env.overrides.unset("configuration.package.htop.ensure", node=2)
-    assert fuel.deploy().notes == (
+def test_resource_that_is_no_option_is_never_removed(computes: MemoryCloud) -> None:
+    del computes.engine.actions["create_resources"]
+    computes.override("configuration.package.htop.ensure", "present", "1")
+    assert computes.deploy().exit_code == ExitCode.OK
+    computes.override("configuration.package.htop.ensure", None, "1")
+    report = computes.deploy()
+    assert report.notes == (
         "package[htop] is no longer overridden, but was left unchanged. A rollout can only undo options"
-        " in configuration files, so undo this change manually (node 2)",
+        " in configuration files, so undo this change manually (node 1)",
     )
-    assert "puppet" not in {script for script, _ in fuel.bus.calls}
+    assert (report.exit_code, "write" in dict(computes.bus.calls)) == (ExitCode.OK, False)
 
 
 def test_option_is_not_deployed_until_a_daemon_that_we_cannot_restart_has_read_it(fuel: FuelCloud) -> None:
@@ -205,11 +209,11 @@ def test_fuels_own_deployment_neither_deploys_nor_removes_an_option(fuel: FuelCl
     assert NEW_OPTION not in fuel.read_nova(2)
 
 
-def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missing(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
-    fuel.deploy(redeploy=True)
-    fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
-    fuel.engine.failing.add(("2", "logging"))
-    text = fuel.cloud.cli("deploy", "--yes").out
+def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missing(computes: MemoryCloud) -> None:
+    computes.override(OPTION, 9, "1")
+    computes.deploy(redeploy=True)
+    computes.override(OPTION, None, "1")
+    computes.engine.failing.add(("1", "nova"))
+    text = " ".join(render_rollout_report(computes.deploy()))
     warning = "These options may be missing from their files until the node is deployed"
-    assert f"{warning}: nova.conf:{MANAGED_OPTION} (node 2)" in text
+    assert f"{warning}: {OPTION} (node 1)" in text
