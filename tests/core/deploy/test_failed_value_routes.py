@@ -26,12 +26,18 @@ def break_nova_with(fuel: FuelCloud, value: Any) -> None:
         fuel.get_node(node_id).bad_values = {value: NOVA}
 
 
-def fail_value(fuel: FuelCloud) -> None:
+def fail_first_value(fuel: FuelCloud) -> None:
+    """Have a rollout of ``BAD`` fail on node 2."""
     break_nova_with(fuel, BAD)
-    fuel.env.overrides.set(KEY, 600, role="compute")
-    fuel.deploy()
     fuel.env.overrides.set(KEY, BAD, role="compute")
     assert fuel.env.deploy().rolled_back_ids == ("2",)
+
+
+def fail_value(fuel: FuelCloud) -> None:
+    """Deploy 600 on the computes, and then have a rollout of ``BAD`` fail on node 2."""
+    fuel.env.overrides.set(KEY, 600, role="compute")
+    fuel.deploy()
+    fail_first_value(fuel)
 
 
 def list_values_after_scale_out(fuel: FuelCloud) -> list[Any]:
@@ -80,13 +86,13 @@ def test_command_that_brings_it_back_says_so_and_changes_no_node(fuel: FuelCloud
 
 
 def test_record_of_the_failure_cannot_be_undone(fuel: FuelCloud) -> None:
-    fail_value(fuel)
+    fail_first_value(fuel)
     with pytest.raises(SettingsError, match="outcome of a rollout"):
-        fuel.env.history.undo(3)
+        fuel.env.history.undo(2)
 
 
 def test_every_overview_says_which_value_failed_where_why_and_when(fuel: FuelCloud, tmp_path: Path) -> None:
-    fail_value(fuel)
+    fail_first_value(fuel)
     cli, page, metrics = fuel.cloud.cli, tmp_path / "status.html", tmp_path / "metrics.prom"
     texts = [cli("override", "list").err, cli("status", "--html", page).err, cli("deploy", "--dry-run").out]
     texts += [page.read_text(), *(entry["message"] for entry in fuel.nailgun.notifications)]
@@ -103,7 +109,7 @@ def test_every_overview_says_which_value_failed_where_why_and_when(fuel: FuelClo
 
 
 def test_notification_needs_no_watch_to_be_explained_or_ended(fuel: FuelCloud) -> None:
-    fail_value(fuel)
+    fail_first_value(fuel)
     (notification,) = fuel.nailgun.notifications
     assert "`configdb-sync status`" in notification["message"]
     break_nova_with(fuel, "another value")
@@ -116,7 +122,7 @@ def test_notification_needs_no_watch_to_be_explained_or_ended(fuel: FuelCloud) -
 def test_each_failed_value_of_a_key_has_its_own_finding_and_notification(
     fuel: FuelCloud, scope: dict[str, Any], first_status: str
 ) -> None:
-    fail_value(fuel)
+    fail_first_value(fuel)
     break_nova_with(fuel, 777)
     fuel.env.overrides.set(KEY, 777, **scope)
     fuel.env.deploy()
@@ -300,7 +306,7 @@ class TestRawOverride:
         assert [fuel.read_nova(node_id)[NEW_OPTION] for node_id in (2, 3)] == [700, 700]
 
     def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
-        fail_value(fuel)
+        fail_first_value(fuel)
         result = self.set_raw(fuel, BAD, "--node", "3")
         assert "Fuel can still apply it" in result.out + result.err
         assert list(fuel.env.plan_rollout().left_out) == ["3"]

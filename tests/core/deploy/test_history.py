@@ -105,7 +105,7 @@ class TestReinstallation:
         """Kill the rollout of a new rule and of two removals during the check of its first batch, on node 2."""
         overrides = fuel.env.overrides
         overrides.set_many({"use_cow_images": False, format_option_key(NEW_OPTION): 600}, role="compute")
-        fuel.deploy()
+        fuel.deploy(batch=2)
         for key in ("use_cow_images", format_option_key(NEW_OPTION)):
             overrides.unset(key, role="compute")
         overrides.set("workers", 9, role="compute")
@@ -133,7 +133,7 @@ class TestReinstallation:
         fuel.engine.deploy_changes()
         assert [fuel.cloud.read(node_id)["workers"] for node_id in (2, 3, 4)] == [2, 2, 2]
         assert "interrupted" not in fuel.cloud.cli("status").err
-        assert fuel.deploy().deployed_ids == ("2", "3", "4")
+        assert fuel.deploy(batch=2).deployed_ids == ("2", "3", "4")
         assert NOVA in fuel.get_node(2).processes
 
 

@@ -99,6 +99,7 @@ class TestEarlyDaemons:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("finder", ["background job", "watch"])
+@pytest.mark.parametrize("node_count", [2])
 def test_reset_is_a_finding_until_it_is_repaired(fuel: FuelCloud, finder: str) -> None:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, role="compute")
     fuel.deploy()
@@ -119,9 +120,10 @@ def test_cloud_without_options_is_not_asked(fuel: FuelCloud) -> None:
     assert fuel.bus.calls == []
 
 
-@pytest.mark.sample("True")
+@pytest.mark.sample("2-True")
 @pytest.mark.slow
 @pytest.mark.parametrize("is_new_node", [False, True])
+@pytest.mark.parametrize("node_count", [2])
 def test_override_that_the_last_stage_restores_is_a_finding(fuel: FuelCloud, is_new_node: bool) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
     fuel.deploy()

@@ -97,16 +97,17 @@ def test_only_a_complete_deployment_by_fuel_counts(fuel: FuelCloud) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("key", ["debug", "neutron_config.database.passwd"])
+@pytest.mark.parametrize("node_count", [2])
 def test_new_node_is_deployed_after_its_first_deployment(fuel: FuelCloud, key: str) -> None:
     fuel.env.overrides.set(key, "a-value", role="compute", change_type=True)
     fuel.deploy()
-    fuel.nailgun.nodes.append(fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com"})
-    fuel.nailgun.get_node("4")["status"] = "provisioned"
-    fuel.add_node(4)
-    fuel.cloud.path(4, "globals").unlink()
+    fuel.nailgun.nodes.append(fuel.nailgun.get_node("2") | {"id": 3, "fqdn": "node-3.example.com"})
+    fuel.nailgun.get_node("3")["status"] = "provisioned"
+    fuel.add_node(3)
+    fuel.cloud.path(3, "globals").unlink()
     fuel.engine.deploy_changes()
     assert "not deployed" not in read_post_line(fuel)
-    assert (list_progress(fuel), fuel.list_remaining()) == (["deployed on 3 of 3"], [])
+    assert (list_progress(fuel), fuel.list_remaining()) == (["deployed on 2 of 2"], [])
 
 
 @pytest.mark.slow
@@ -134,6 +135,7 @@ def test_key_is_no_longer_deployed_once_tasks_have_run_without_it(fuel: FuelClou
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("node_count", [2])
 def test_environment_override_and_its_removal_are_deployed(fuel: FuelCloud) -> None:
     for overrides, workers in (({"workers": 9}, 9), ({}, 2)):
         fuel.cloud.call_api("PUT", None, "overrides", overrides)

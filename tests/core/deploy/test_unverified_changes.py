@@ -270,6 +270,7 @@ class TestWithStages:
         assert f"that no rollout has verified on nodes 2, 3: {self.KEY} (by {change.author})" in message
         assert "Tr0ub4dor" not in message
 
+    @pytest.mark.parametrize("node_count", [2])
     def test_change_that_has_passed_a_rollout_is_not_announced(self, fuel: FuelCloud) -> None:
         for key in ("workers", self.KEY):
             fuel.env.overrides.set(key, 7, role="compute")
@@ -310,10 +311,11 @@ class TestWithStages:
         fuel.engine.deploy_changes(force=True)
         assert "workers = 666 failed on nodes 2, 3" in str(self.list_messages(fuel))
 
+    @pytest.mark.parametrize("node_count", [2])
     def test_watch_finds_the_crash_if_the_deployment_fails_before_the_job(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set("workers", 4, role="compute")
         fuel.deploy()
-        node_ids = (2, 3, fuel.add_new_node("compute"))
+        node_ids = (2, fuel.add_new_node("compute"))
         for node_id in node_ids:
             fuel.get_node(node_id).bad_values = {666: NOVA}
         fuel.env.overrides.set("workers", 666, role="compute")
@@ -321,7 +323,7 @@ class TestWithStages:
             fuel.engine.deploy_changes(force=True)
         assert "service-down" in fuel.cloud.cli("watch").out
         assert fuel.env.deploy().exit_code == ExitCode.PARTIAL
-        assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [4, 4, 4]
+        assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [4, 4]
 
     def test_new_node_blames_only_the_unverified_option_which_stays_under_observation(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(self.KEY, 4, role="compute")

@@ -313,9 +313,11 @@ class TestCopies:
             cloud.sync()
             cloud.write(2, COPIED, {"nova": cloud.read(2)["nova"]})
             cloud.env.overrides.unset("nova.port", node=2)
-            run_until_killed(cloud.env.sync, kill_after)
+            steps = run_until_killed(cloud.env.sync, kill_after)
             cloud.sync()
             assert cloud.read(2, COPIED)["nova"]["port"] == 1, kill_after
+            if len(steps) <= kill_after:  # The sync has finished, so a later kill would change nothing.
+                break
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
