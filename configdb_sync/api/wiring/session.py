@@ -95,6 +95,7 @@ class Session:
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
     show_secrets: bool = False
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
+    _thread_state: threading.local = field(default_factory=threading.local, repr=False, compare=False)
 
     def for_environment(self, environment_id: int, *, offline: bool = False) -> Session:
         """Return a session that includes an environment's plugin settings.
@@ -184,8 +185,18 @@ class Session:
         return variables | dict(self.settings.validate_login())
 
     def open_database(self) -> Database:
-        """Open the state database, and migrate it if necessary."""
-        return open_store(self.database_url)
+        """Open the state database, and migrate it if necessary.
+
+        The steps of a command open it many times. If an outer step in this thread has it open, they share its
+        connections.
+        """
+        # A child process must not use the connections that it has inherited.
+        key = (os.getpid(), self.database_url)
+        databases: dict[tuple[int, str], Database] = vars(self._thread_state).setdefault("databases", {})
+        if key in databases and databases[key].is_open:
+            return databases[key].share()
+        databases[key] = open_store(self.database_url)
+        return databases[key]
 
     def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import copy
 import functools
 import itertools
 import weakref
@@ -167,11 +168,26 @@ class Database:
             self._snapshot_engine = self._engine.execution_options(
                 isolation_level="REPEATABLE READ", postgresql_readonly=True
             )
+        self._open_handles = weakref.WeakSet([self])
         _DATABASES.add(self)
 
+    @property
+    def is_open(self) -> bool:
+        """Whether this object, or one that shares its connections, has not been closed yet."""
+        return bool(self._open_handles)
+
+    def share(self) -> Database:
+        """Return another handle with the same connections and compiled statements. Close it like the original."""
+        handle = copy.copy(self)
+        self._open_handles.add(handle)
+        _DATABASES.add(handle)
+        return handle
+
     def close(self) -> None:
-        """Close the idle connections."""
-        self._engine.dispose()
+        """Close the idle connections, unless another handle still shares them."""
+        self._open_handles.discard(self)
+        if not self.is_open:
+            self._engine.dispose()
 
     def insert(self, table: sa.Table) -> Any:
         """Return a dialect-specific INSERT, which supports ``on_conflict_do_nothing``."""
