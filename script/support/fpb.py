@@ -9,6 +9,7 @@ import builtins
 import logging
 import os
 import sys
+import tarfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
@@ -55,6 +56,20 @@ def patch_filter() -> None:
         vars(module)["filter"] = filter_to_list
 
 
+def skip_source_compression() -> None:
+    """Keep the builder from compressing the archive that it passes to rpmbuild, which takes most of the build's time.
+
+    rpmbuild unpacks the archive at once, and compresses the RPM's payload by itself.
+    """
+    from fuel_plugin_builder import utils
+
+    def make_tar(directory: str, archive_path: str, prefix: str) -> None:
+        with tarfile.open(archive_path, "w") as archive:
+            archive.add(directory, arcname=prefix)
+
+    vars(utils)["make_tar_gz"] = make_tar
+
+
 def decode_message(record: logging.LogRecord) -> bool:
     """Decode a log message from bytes. This logging filter is needed because the builder logs raw command output."""
     if isinstance(record.msg, bytes):
@@ -72,6 +87,7 @@ def main() -> None:
     patch_builtins()
     patch_filter()
     drop_createrepo_requirement()
+    skip_source_compression()
     logging.getLogger("fuel_plugin_builder.utils").addFilter(decode_message)
     from fuel_plugin_builder import cli
 

@@ -9,6 +9,13 @@ from pathlib import Path
 from tests.peers.node_python import ensure_node_python
 from tests.peers.virtualenvs import LOCK_DIRECTORY
 
+_USERCUSTOMIZE = """
+import functools, tarfile
+
+tarfile.TarFile.gzopen = staticmethod(functools.partial(tarfile.TarFile.gzopen, compresslevel=0))
+"""
+"""Turns off the compression of the archive that the builder passes to rpmbuild, which only unpacks it again."""
+
 
 def install_stock_builder(directory: Path) -> dict[str, str]:
     """Install the builder into ``directory``, and return the environment in which the command ``fpb`` runs it."""
@@ -24,6 +31,7 @@ def install_stock_builder(directory: Path) -> dict[str, str]:
         env=environ | {"CC": "false"},
         check=True,
     )
+    (directory / "lib/python2.7/site-packages/usercustomize.py").write_text(_USERCUSTOMIZE)
     # The builder insists on this command, which Debian lacks, but runs it only for plugins that support CentOS nodes.
     (directory / "bin/createrepo").symlink_to("/bin/false")
     return environ
