@@ -14,6 +14,7 @@ import pytest
 
 from configdb_sync.basics.common.clock import SystemClock
 from tests.fuel.plugin import jail as jails
+from tests.fuel.plugin.bytecode import SharedBytecode
 from tests.fuel.plugin.jail import Jail
 from tests.lab import laboratory
 from tests.lab.certificates import create_master_certificate
@@ -48,9 +49,15 @@ def jail_with_plugin(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jai
     return jail
 
 
+@pytest.fixture(scope="session")
+def bytecode(tmp_path_factory: pytest.TempPathFactory) -> SharedBytecode:
+    return SharedBytecode(tmp_path_factory.mktemp("bytecode") / "cache")
+
+
 @pytest.fixture
-def master(jail_with_plugin: Jail) -> Jail:
-    """The installed plugin, without any state or settings from earlier tests."""
+def master(jail_with_plugin: Jail, bytecode: SharedBytecode) -> Jail:
+    """The installed plugin, with its bytecode, but without any state or settings from earlier tests."""
+    bytecode.fill_cache(jail_with_plugin)
     for name in ("var/lib/configdb-sync", "etc/fuel", "trees", "etc/configdb-sync", "root/.config"):
         shutil.rmtree(jail_with_plugin.root / name, ignore_errors=True)
     return jail_with_plugin

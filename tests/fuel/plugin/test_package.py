@@ -19,6 +19,7 @@ import pytest
 import yaml
 
 from tests.fuel.plugin import jail as jails
+from tests.fuel.plugin.bytecode import SharedBytecode
 from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
 from tests.fuel.plugin.tasks import DIRECTORY, enable_plugin, run_stage
@@ -148,6 +149,7 @@ def test_command_runs_without_a_system_python(master: Jail) -> None:
 
 
 def test_running_does_not_modify_the_package(master: Jail) -> None:
+    shutil.rmtree(master.root / "var/cache/configdb-sync")
     master.run("configdb-sync --version")
     verification = master.rpm("--verify", "--nodeps", "configdb-sync-0.1")
     assert verification.stdout == ""
@@ -287,9 +289,10 @@ def test_invalid_setting_is_reported_with_its_source(master: Jail) -> None:
     assert "/etc/fuel/cluster/5/astute.yaml (configdb-sync): invalid value for 'configdb_url'" in process.stdout
 
 
-def test_removal_keeps_state_and_settings(rpm: Path, tmp_path: Path) -> None:
+def test_removal_keeps_state_and_settings(rpm: Path, bytecode: SharedBytecode, tmp_path: Path) -> None:
     jail = jails.create_jail(tmp_path)
     assert jail.rpm("--install", "--nodeps", "--nosignature", rpm).returncode == 0
+    bytecode.fill_cache(jail)
     assert jail.run("configdb-sync history list").returncode == 0
     assert (tmp_path / "etc/configdb-sync").stat().st_mode & 0o777 == 0o700
     process = jail.rpm("--erase", "--nodeps", "configdb-sync-0.1")

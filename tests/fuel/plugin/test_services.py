@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 import requests
 
+from tests.fuel.plugin.bytecode import SharedBytecode
 from tests.fuel.plugin.jail import Jail
 from tests.fuel.plugin.snapshot import list_snapshot_files
 from tests.fuel.plugin.tasks import enable_plugin, run_stage, write_settings
@@ -195,7 +196,9 @@ def test_upgrade_waits_for_a_sync_and_restarts_running_services(systemd_master: 
     assert (systemd_master.root / "etc/logrotate.d/configdb-sync").read_text() == "# an operator's own\n"
 
 
-def test_status_driver_in_the_documented_directory_survives_an_upgrade(systemd_master: Jail, rpm: Path) -> None:
+def test_status_driver_in_the_documented_directory_survives_an_upgrade(
+    systemd_master: Jail, rpm: Path, bytecode: SharedBytecode
+) -> None:
     """S6. The unit's own command line starts the service, through the launcher and in the unit's sandbox."""
     master, directory = systemd_master, systemd_master.root / "etc/configdb-sync/drivers"
     write_settings(
@@ -205,6 +208,7 @@ def test_status_driver_in_the_documented_directory_survives_an_upgrade(systemd_m
     for path in (directory, *directory.rglob("*")):
         path.chmod(0o700)
     assert master.rpm("--upgrade", "--replacepkgs", "--nodeps", "--nosignature", rpm).returncode == 0
+    bytecode.fill_cache(master)
     assert master.run("configdb-sync tenant create blue").returncode == 0
     with run_service(master, "tenants") as (_, (admin_url, _public_url)):
         tenant = get_with_token(f"{admin_url}/v1.0/blue", (master.root / STATE / "tenants.token").read_text()).json()
