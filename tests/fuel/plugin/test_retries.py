@@ -7,6 +7,7 @@ import os
 import re
 import signal
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -24,9 +25,15 @@ FILE = f"etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
 TIMEOUT_SECONDS = 120
 
 
-def kill_task_at_failpoint(master: Jail, failpoint: str) -> None:
+def build_node_option(node_ids: Iterable[str]) -> str:
+    """Return the option that names the nodes. Without it or Nailgun, every run waits five seconds for further nodes."""
+    return f"--node={','.join(node_ids)}"
+
+
+def kill_task_at_failpoint(master: Jail, failpoint: str, *options: str) -> None:
     """Run the task until it stops itself at a failpoint, then kill its process group."""
-    process = master.start(build_task_command("main", ENVIRONMENT), **{VARIABLE: f"{failpoint}:STOP"})
+    command = " ".join([build_task_command("main", ENVIRONMENT), *options])
+    process = master.start(command, **{VARIABLE: f"{failpoint}:STOP"})
     try:
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while not _has_stopped_process(process.pid):
@@ -48,9 +55,9 @@ def _has_stopped_process(process_group: int) -> bool:
     return False
 
 
-def run_task_and_count_uploads(master: Jail) -> int:
+def run_task_and_count_uploads(master: Jail, *options: str) -> int:
     """Run the task and return the number of documents that it uploaded."""
-    result = run_stage(master, "main", ENVIRONMENT)
+    result = run_stage(master, "main", ENVIRONMENT, *options)
     assert result.returncode == 0, result.stdout + result.stderr
     match = re.search(r"(\d+) documents? uploaded", result.stdout)
     assert match, result.stdout
@@ -66,15 +73,14 @@ def test_retry_uploads_only_the_remaining_documents(master: Jail, bus: Bus, tree
     enable_plugin(
         master, FILE, ENVIRONMENT, serialize_environment(ENVIRONMENT, trees), configdb="embedded", parallel="4"
     )
+    node_option = build_node_option(trees)
     with bus(trees):
-        for failpoint in ("run-started:1", "environment-created:1"):
-            kill_task_at_failpoint(master, failpoint)
-        kill_task_at_failpoint(master, "after-upload:15")
-        kill_task_at_failpoint(master, "after-upload:10")
+        for failpoint in ("run-started:1", "environment-created:1", "after-upload:15", "after-upload:10"):
+            kill_task_at_failpoint(master, failpoint, node_option)
         # Of the 40 documents, 15 + 10 are uploaded. At each kill, up to three other threads may have uploaded one too.
         max_remaining = 40 - 15 - 10
         assert max_remaining - 2 * 3 <= run_task_and_count_uploads(master) <= max_remaining
-        assert run_task_and_count_uploads(master) == 0
+        assert run_task_and_count_uploads(master, node_option) == 0
         history = master.run(f"configdb-sync history list --env {ENVIRONMENT}").stdout
         assert history.count("DIED") == 4
         assert not any(tree.is_modified for tree in trees.values())
@@ -95,17 +101,18 @@ def test_retry_finishes_writing_an_override_after_the_task_was_killed(
     enable_plugin(master, FILE, ENVIRONMENT, configdb="embedded", parallel="1")
     nodes = dict(list(trees.items())[:3])
     scope = f"--env {ENVIRONMENT} --all"
+    node_option = build_node_option(nodes)
     with bus(nodes):
-        assert run_task_and_count_uploads(master) == 6
+        assert run_task_and_count_uploads(master, node_option) == 6
         originals = {name: read_globals(tree) for name, tree in nodes.items()}
         result = master.run(f"configdb-sync override set use_syslog=false {scope}")
         assert result.returncode == 0, result.stderr
-        kill_task_at_failpoint(master, failpoint)
-        assert run_task_and_count_uploads(master) == 0
+        kill_task_at_failpoint(master, failpoint, node_option)
+        assert run_task_and_count_uploads(master, node_option) == 0
         assert {b"use_syslog: false" in read_globals(tree) for tree in nodes.values()} == {True}
         result = master.run(f"configdb-sync override unset use_syslog {scope}")
         assert result.returncode == 0, result.stderr
-        assert run_task_and_count_uploads(master) == 0
+        assert run_task_and_count_uploads(master, node_option) == 0
         assert {name: read_globals(tree) for name, tree in nodes.items()} == originals
 
 
