@@ -8,7 +8,8 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -38,10 +39,8 @@ def locked_package(needs_package_index: None, tmp_path_factory: pytest.TempPathF
     return LockedPackage(packages.download(directory / "lock.txt", directory), lock_entry_match[0])
 
 
-@pytest.fixture
-def project(tmp_path: Path, locked_package: LockedPackage) -> Path:
-    """A minimal copy of the project, whose lock files list a single package."""
-    root = tmp_path / "a project"
+def create_project(root: Path, locked_package: LockedPackage) -> Path:
+    """Create a minimal copy of the project, whose lock files list a single package."""
     shutil.copytree(ROOT / "script", root / "script", ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, root / name)
@@ -50,6 +49,12 @@ def project(tmp_path: Path, locked_package: LockedPackage) -> Path:
     for name in ("requirements.txt", "requirements-dev.txt"):
         (root / name).write_text(locked_package.lock_entry, encoding="utf-8")
     return root
+
+
+@pytest.fixture
+def project(tmp_path: Path, locked_package: LockedPackage) -> Path:
+    """A minimal project without an environment."""
+    return create_project(tmp_path / "a project", locked_package)
 
 
 class BootstrapResult(NamedTuple):
@@ -72,14 +77,30 @@ def wait_for_result(process: subprocess.Popen[str]) -> BootstrapResult:
     return BootstrapResult(process.returncode, stderr)
 
 
-def test_bootstrap_is_safe_to_repeat_and_rebuilds_when_the_lock_file_changes(
-    project: Path, locked_package: LockedPackage
-) -> None:
+@pytest.fixture(scope="module")
+def original_project(locked_package: LockedPackage, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A project whose environment two concurrent calls have created, and which was then renamed from ``a project``."""
+    project = create_project(tmp_path_factory.mktemp("bootstrapped") / "a project", locked_package)
     environ = packages.build_environ(
         locked_package.wheel_directory, PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere"
     )
     processes = [start_bootstrap(project, environ), start_bootstrap(project, environ, "dev")]
-    assert [wait_for_result(process).code for process in processes] == [0, 0]
+    results = [wait_for_result(process) for process in processes]
+    assert [result.code for result in results] == [0, 0], results
+    return project.rename(project.with_name("original"))
+
+
+@pytest.fixture
+def bootstrapped_project(original_project: Path) -> Iterator[Path]:
+    """A copy of ``original_project`` at the path for which its environment was created."""
+    project = original_project.with_name("a project")
+    shutil.copytree(original_project, project, symlinks=True)
+    yield project
+    shutil.rmtree(project)
+
+
+def test_bootstrap_is_safe_to_repeat(bootstrapped_project: Path, locked_package: LockedPackage) -> None:
+    project, environ = bootstrapped_project, packages.build_environ(locked_package.wheel_directory)
     import_process = subprocess.run(
         [project / ".venv/bin/python", "-c", "import configdb_sync; print(configdb_sync.__file__)"],
         capture_output=True,
@@ -90,27 +111,17 @@ def test_bootstrap_is_safe_to_repeat_and_rebuilds_when_the_lock_file_changes(
     assert import_process.stdout.strip() == str(project / "configdb_sync/__init__.py")
     assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
     assert wait_for_result(start_bootstrap(project, environ, "dev")) == SILENT_SUCCESS
-    stale_file = project / ".venv/lib/left-over"
-    stale_file.touch()
-    with (project / "requirements.txt").open("a", encoding="utf-8") as lock_file:
-        lock_file.write("# another\n")
-    code, stderr = wait_for_result(start_bootstrap(project, environ))
-    assert code == 0
-    assert "creating .venv" in stderr
-    assert not stale_file.exists()
 
 
 def test_environment_is_kept_for_another_path_to_the_same_python(
-    project: Path, locked_package: LockedPackage, tmp_path: Path
+    bootstrapped_project: Path, locked_package: LockedPackage, tmp_path: Path
 ) -> None:
-    shims = tmp_path / "shims"
+    project, shims = bootstrapped_project, tmp_path / "shims"
     shims.mkdir()
     (shims / "python3").symlink_to(Path(sys.executable).resolve())
     path = f"{shims}:/usr/bin:/bin"
-    code, stderr = wait_for_result(
-        start_bootstrap(project, packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=path))
-    )
-    assert code == 0, stderr
+    environ = packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=path)
+    assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
     path_with_venv = f"{project}/.venv/bin:{path}"
     environ = packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=path_with_venv)
     assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
@@ -119,9 +130,13 @@ def test_environment_is_kept_for_another_path_to_the_same_python(
     assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
 
 
-def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, locked_package: LockedPackage) -> None:
-    environ = packages.build_environ(locked_package.wheel_directory)
-    assert wait_for_result(start_bootstrap(project, environ)).code == 0
+def test_changed_lock_file_replaces_the_environment_only_once_the_new_one_is_complete(
+    bootstrapped_project: Path, locked_package: LockedPackage
+) -> None:
+    """The first attempt fails, because the lock file has a wrong hash."""
+    project, environ = bootstrapped_project, packages.build_environ(locked_package.wheel_directory)
+    stale_file = project / ".venv/lib/left-over"
+    stale_file.touch()
     lock_file = project / "requirements.txt"
     original_lock = lock_file.read_text(encoding="utf-8")
     original_venv = read_tree(project / ".venv")
@@ -131,7 +146,10 @@ def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, lo
     assert "could not install the packages" in stderr
     assert read_tree(project / ".venv") == original_venv
     lock_file.write_text(original_lock + "# another\n", encoding="utf-8")
-    assert wait_for_result(start_bootstrap(project, environ)).code == 0
+    code, stderr = wait_for_result(start_bootstrap(project, environ))
+    assert code == 0
+    assert "creating .venv" in stderr
+    assert not stale_file.exists()
     assert (project / ".venv").stat().st_ino != original_venv["."], "the environment was not replaced"
     assert [path.name for path in (project / ".cache").iterdir() if "venv" in path.name] == []
     for path in ((project / ".venv/pyvenv.cfg"), *(project / ".venv/bin").iterdir()):
@@ -177,15 +195,6 @@ def test_missing_ca_bundle_is_installed_or_reported(tmp_path: Path, monkeypatch:
     assert bundle.read_text() == "ca-certificates"
 
 
-def test_wrong_hash_is_rejected(project: Path, locked_package: LockedPackage) -> None:
-    tampered_lock = re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", locked_package.lock_entry)
-    (project / "requirements.txt").write_text(tampered_lock, encoding="utf-8")
-    code, stderr = wait_for_result(start_bootstrap(project, packages.build_environ(locked_package.wheel_directory)))
-    assert code == 1
-    assert "could not install the packages" in stderr
-    assert not list((project / ".venv").glob("stamp-*")), "the next call would consider it complete"
-
-
 def test_unusable_interpreter_in_the_python_variable_is_an_error(project: Path, locked_package: LockedPackage) -> None:
     code, stderr = wait_for_result(
         start_bootstrap(project, packages.build_environ(locked_package.wheel_directory, PYTHON="/bin/false"))
@@ -214,55 +223,49 @@ def test_unknown_argument_prints_the_usage(project: Path, locked_package: Locked
     assert "usage" in stderr
 
 
-@pytest.fixture
-def make_project_read_only(project: Path) -> Iterator[Callable[[], None]]:
-    """A function that makes the project read-only, even for root."""
-    mounted: list[Path] = []
+@contextmanager
+def make_read_only(project: Path) -> Iterator[None]:
+    """Make a project read-only until the block ends, even for root."""
+    with ExitStack() as stack:
+        if os.geteuid() == 0:
+            run_mount("--bind", project, project)
+            stack.callback(subprocess.run, ["umount", project], check=True)
+            run_mount("-o", "remount,ro,bind", project)
+        else:
+            subprocess.run(["chmod", "-R", "a-w", project], check=True)
+            stack.callback(subprocess.run, ["chmod", "-R", "u+w", project], check=True)
+        yield
 
-    def make_read_only() -> None:
-        if os.geteuid() != 0:
-            for path in (project, *project.rglob("*")):
-                if not path.is_symlink():
-                    path.chmod(path.stat().st_mode & 0o555)
-            return
-        for options in (["--bind", str(project)], ["-o", "remount,ro,bind"]):
-            result = subprocess.run(["mount", *options, str(project)], capture_output=True, text=True, check=False)
-            if result.returncode:
-                pytest.skip(f"nothing can be mounted: {result.stderr.strip()}")
-            mounted.append(project)
 
-    yield make_read_only
-    if mounted:
-        subprocess.run(["umount", str(project)], check=True)
-    else:
-        for path in (project, *project.rglob("*")):
-            if not path.is_symlink():
-                path.chmod(path.stat().st_mode | 0o200)
+def run_mount(*arguments: str | Path) -> None:
+    """Run ``mount``, or skip the test if that is not permitted."""
+    result = subprocess.run(["mount", *arguments], capture_output=True, text=True, check=False)
+    if result.returncode:
+        pytest.skip(f"nothing can be mounted: {result.stderr.strip()}")
 
 
 @pytest.mark.parametrize("script", ["bootstrap", "demo", "test", "lint", "lab", "bench", "plugin"])
 def test_read_only_checkout_fails_with_a_hint_to_copy_it(
-    project: Path, locked_package: LockedPackage, make_project_read_only: Callable[[], None], script: str
+    project: Path, locked_package: LockedPackage, script: str
 ) -> None:
-    make_project_read_only()
     environ = packages.build_environ(locked_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
-    result = subprocess.run(
-        [project / "script" / script], env=environ, cwd="/", capture_output=True, text=True, check=False
-    )
+    with make_read_only(project):
+        result = subprocess.run(
+            [project / "script" / script], env=environ, cwd="/", capture_output=True, text=True, check=False
+        )
     assert (result.returncode, result.stdout) == (1, "")
     assert result.stderr.startswith(f"bootstrap: cannot create .venv and .cache in {project}")
     assert f"cp -R '{project}'" in result.stderr
 
 
 def test_existing_environment_works_in_a_read_only_checkout(
-    project: Path, locked_package: LockedPackage, make_project_read_only: Callable[[], None]
+    bootstrapped_project: Path, locked_package: LockedPackage
 ) -> None:
     """Only the tests and linters need to write to the checkout."""
     environ = packages.build_environ(locked_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
-    assert wait_for_result(start_bootstrap(project, environ, "dev")).code == 0
-    make_project_read_only()
-    assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
-    code, stderr = wait_for_result(start_bootstrap(project, environ, "dev"))
+    with make_read_only(bootstrapped_project):
+        assert wait_for_result(start_bootstrap(bootstrapped_project, environ)) == SILENT_SUCCESS
+        code, stderr = wait_for_result(start_bootstrap(bootstrapped_project, environ, "dev"))
     assert code == 1
     assert "cannot create" in stderr
 
