@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import re
 import shutil
 import signal
 import subprocess
 import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import demo
 import pytest
 from rich.console import Console
 
 from tests.support import fixtures
+from tests.support.command_line import CommandLine
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_SECONDS = 600
@@ -51,11 +57,37 @@ def list_demo_processes(temp_dir: Path) -> list[str]:
     return commands
 
 
-def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) -> str:
+def run_command_in_process(
+    cli: CommandLine, arguments: Sequence[str], *, env: Mapping[str, str], cwd: Path = ROOT, **options: object
+) -> subprocess.CompletedProcess[str]:
+    """Replace ``subprocess.run`` for one of the demo's ``configdb-sync`` commands."""
+    with mock.patch.dict(os.environ, env, clear=True), contextlib.chdir(cwd):
+        result = cli(*arguments[1:], with_state=False)
+    if not options.get("stdout") and not options.get("capture_output"):
+        sys.stdout.write(result.out)
+    if not options.get("capture_output"):
+        sys.stderr.write(result.err)
+    return subprocess.CompletedProcess(arguments, result.code, result.out, result.err)
+
+
+def run_demo_in_process(cli: CommandLine, temp_dir: Path, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    """Like ``run_demo``, but only the tenant service is a process. Starting the other commands would be slow."""
+    out, err = io.StringIO(), io.StringIO()
+    with pytest.MonkeyPatch.context() as patch, contextlib.redirect_stdout(out), contextlib.redirect_stderr(err):
+        patch.setattr(subprocess, "run", partial(run_command_in_process, cli))
+        patch.setattr(signal, "signal", mock.Mock())
+        patch.setattr(sys, "argv", ["demo", *map(str, arguments)])
+        patch.setattr(tempfile, "tempdir", str(temp_dir))
+        patch.setenv("TMPDIR", str(temp_dir))
+        exit_code = demo.main()
+    return subprocess.CompletedProcess(arguments, exit_code, out.getvalue(), err.getvalue())
+
+
+def assert_demo_is_accurate(cli: CommandLine, source: Path, temp_dir: Path, *options: str | Path) -> str:
     """Run the demo, check that it shows every step and leaves nothing behind, and return what it printed."""
     temp_dir.mkdir()
     original_files = read_tree(source)
-    result = run_demo(source, *options, TMPDIR=str(temp_dir))
+    result = run_demo_in_process(cli, temp_dir, source, *options)
     assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
     assert read_tree(source) == original_files
     assert list(temp_dir.iterdir()) == []
@@ -89,13 +121,13 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
         *(pytest.param(f"clusters/env-{number}", marks=pytest.mark.long) for number in (7, 13, 16, 37)),
     ],
 )
-def test_demo_works_on_real_environments(name: str, tmp_path: Path) -> None:
+def test_demo_works_on_real_environments(cli: CommandLine, name: str, tmp_path: Path) -> None:
     """U25, F11: on the files as they are stored, with YAML aliases, and with links that may have become text files."""
-    assert_demo_is_accurate(fixtures.require_data() / name, tmp_path / "scratch")
+    assert_demo_is_accurate(cli, fixtures.require_data() / name, tmp_path / "scratch")
 
 
 @pytest.mark.slow
-def test_demo_resolves_absolute_links(tmp_path: Path) -> None:
+def test_demo_resolves_absolute_links(cli: CommandLine, tmp_path: Path) -> None:
     """U24: links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
     for link in list(source.glob("node-*/etc/hiera/astute.yaml")):
@@ -103,7 +135,7 @@ def test_demo_resolves_absolute_links(tmp_path: Path) -> None:
         link.symlink_to("/etc/astute.yaml")
     (source / "node-2/etc/hiera/plugins").mkdir()
     (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("syslog: {}\n", encoding="utf-8")
-    output = assert_demo_is_accurate(source, tmp_path / "scratch", "--manifests", ROOT / "examples/modules")
+    output = assert_demo_is_accurate(cli, source, tmp_path / "scratch", "--manifests", ROOT / "examples/modules")
     assert "may be read by" in output
 
 
@@ -131,7 +163,7 @@ TREES = {
 @pytest.mark.slow
 @pytest.mark.parametrize("name", TREES)
 @pytest.mark.sample("copy-of-a-secret", "hidden-*", "fuel-10-as-json")
-def test_demo_chooses_a_node_and_a_key_from_the_tree(tmp_path: Path, name: str) -> None:
+def test_demo_chooses_a_node_and_a_key_from_the_tree(cli: CommandLine, tmp_path: Path, name: str) -> None:
     """F11: the demo needs no particular role, key or manifests."""
     files, assignment = TREES[name]
     for address, text in files.items():
@@ -139,7 +171,7 @@ def test_demo_chooses_a_node_and_a_key_from_the_tree(tmp_path: Path, name: str) 
         path = tmp_path / f"cloud/node-{node_id}/etc/hiera/{data_source}.yaml"
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")
-    output = assert_demo_is_accurate(tmp_path / "cloud", tmp_path / "scratch")
+    output = assert_demo_is_accurate(cli, tmp_path / "cloud", tmp_path / "scratch")
     assert f"override set {assignment} --node 5" in output
     assert "CANARY" not in output
     assert "may be read by" not in output
@@ -150,7 +182,8 @@ def test_demo_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     """F11: the demo needs no other program, bypasses a proxy, and prints no token."""
     proxy = {"http_proxy": "http://127.0.0.1:9", "no_proxy": "", "NO_PROXY": ""}
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **proxy)
-    assert process.returncode == 0, process.stdout + process.stderr
+    assert (process.returncode, process.stderr) == (0, ""), process.stdout + process.stderr
+    assert list_demo_processes(tmp_path) == []
     assert "may be read by globals, logging, top-role-compute" in process.stdout
     assert "Rollout plan" in process.stdout
     assert process.stdout.count("\n") <= MAX_LINES
