@@ -25,9 +25,22 @@ from tests.lab import __main__ as lab_command
 from tests.lab.laboratory import find_missing_prerequisite
 from tests.support.documents import find_missing_line
 from tests.support.fixtures import ROOT
+from tests.support.manifests import write_files
 from tests.support.waiting import wait_until
 
 HOST_FILES = {"nova.conf": "[DEFAULT]\ncpu_allocation_ratio=99\n", "globals.yaml": "debug: host\n"}
+SHORT_OBSERVATION = """
+import sys
+
+if "deploy" in sys.argv:
+    from configdb_sync.core.deploy.verify import stability
+
+    stability.SETTLE_SECONDS = stability.GRACE_SECONDS = 1.0
+"""
+"""A ``sitecustomize`` module that keeps ``deploy`` from observing each batch for 22 seconds.
+
+This is safe on a busy machine, because the lab's ``initctl`` returns only when a daemon is ready or has crashed.
+"""
 
 
 @dataclass
@@ -85,6 +98,13 @@ def host_etc(
         assert {path.name: path.read_text() for path in (etc / name).iterdir()} == HOST_FILES
 
 
+@pytest.fixture
+def short_observation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Apply ``SHORT_OBSERVATION`` to the commands that the test starts."""
+    write_files(tmp_path, {"site/sitecustomize.py": SHORT_OBSERVATION})
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"))
+
+
 @contextmanager
 def start_lab(etc: Path, *options: str) -> Iterator[RunningLab]:
     """Run the lab on a host with this ``/etc``. On exit, check that all of its processes end."""
@@ -106,6 +126,7 @@ def start_lab(etc: Path, *options: str) -> Iterator[RunningLab]:
     wait_until(lambda: not any(map(is_alive, lab.descendants)))
 
 
+@pytest.mark.usefixtures("short_observation")
 def test_tour_shows_a_sync_a_rollout_a_rollback_and_a_revert(host_etc: Path) -> None:
     with start_lab(host_etc, "--tour") as lab:
         output = read_until(lab.process, "without --tour")
@@ -134,6 +155,7 @@ def test_tour_shows_a_sync_a_rollout_a_rollback_and_a_revert(host_etc: Path) -> 
     assert not lab.directory.exists()
 
 
+@pytest.mark.usefixtures("short_observation")
 def test_suggested_commands_work_and_ctrl_c_cleans_up(host_etc: Path) -> None:
     with start_lab(host_etc) as lab:
         instructions = read_until(lab.process, "Press Ctrl-C")
