@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.basics.common.clock import SystemClock
-from tests.support import packages, processes
+from tests.support import processes
 from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands
 from tests.support.fixtures import ROOT
@@ -101,16 +101,10 @@ def test_commands_on_a_page_print_the_documented_output(
                 assert_documented_output(command, cli(*shlex.split(command.text)[1:]))
 
 
-@pytest.mark.needs("package-index")
-def test_readme_commands_work_in_a_fresh_copy_of_the_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The copy has no virtual environment, so the first command must install everything."""
-    project = tmp_path / "configdb-sync"
-    shutil.copytree(
-        ROOT, project, symlinks=True, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.egg-info", "tests")
-    )
-    wheels = packages.download(ROOT / "requirements.txt", tmp_path / "wheels")
-    variables = {"HOME": str(tmp_path), "CONFIGDB_SYNC_STATE": str(tmp_path / "state")}
-    environ = packages.build_environ(wheels, PATH=f"{project}/.venv/bin:{os.environ['PATH']}", **variables)
-    monkeypatch.chdir(project)
+@pytest.mark.slow
+def test_readme_commands_print_the_documented_output(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This uses the existing virtual environment. ``script/fresh`` checks that the demo can also create one."""
+    environ = processes.build_environ(tmp_path / "state", PYTHON=sys.executable)
+    monkeypatch.chdir(ROOT)
     for command in parse_commands((ROOT / "README.md").read_text(encoding="utf-8")):
         assert_documented_output(command, run_in_shell(command.text, environ))
