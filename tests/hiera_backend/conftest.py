@@ -14,9 +14,8 @@ from tests.hiera_backend.backend import Driver, start_driver
 from tests.hiera_backend.fuel_node import FuelNode, create_fuel_nodes
 from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.servers import Server, serve_configdb
-from tests.peers.fixtures import keystone as real_keystone
 
-__all__ = ["legacy_url", "real_keystone"]
+__all__ = ["legacy_url"]
 
 
 @pytest.fixture(scope="module", params=["node-ruby", "system-ruby"])

@@ -15,10 +15,16 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture(scope="session")
-def keystone(needs_keystone: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Keystone]:
+def real_keystone(needs_keystone: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Keystone]:
     """A real Keystone. It is never reset, so each test must use unique names and regions."""
     with run_server(tmp_path_factory.mktemp("keystone")) as server:
         yield server
+
+
+@pytest.fixture(scope="session")
+def keystone(real_keystone: Keystone) -> Keystone:
+    """The usual name of ``real_keystone``. Modules that also have a fake Keystone use this name for the fake."""
+    return real_keystone
 
 
 @pytest.fixture(scope="session")

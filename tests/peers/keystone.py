@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import gc
 import os
 import shutil
 import sqlite3
@@ -18,7 +19,7 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +28,7 @@ import yaml
 
 START_TIMEOUT_SECONDS = 180.0
 REQUEST_TIMEOUT_SECONDS = 30.0
+TOKEN_SECONDS = 3600
 PASSWORD = "CANARY-admin"
 MASTER_PASSWORD = "CANARY-master"
 AUTH_OPTIONS = ("--auth", "keystone", "--refused-rate", "0")
@@ -38,6 +40,7 @@ The limit on invalid tokens is off. Otherwise their status would be 401 or 429 d
 _CONFIG = """
 [database]
 connection = sqlite:///{directory}/keystone.db
+sqlite_synchronous = false
 [token]
 provider = fernet
 expiration = {expiration}
@@ -62,6 +65,8 @@ class Keystone:
 
     url: str
     directory: Path
+    token_seconds: int = TOKEN_SECONDS
+    _admin_tokens: dict[int, str] = field(default_factory=dict, repr=False, compare=False)
 
     @property
     def environ(self) -> dict[str, str]:
@@ -94,8 +99,13 @@ class Keystone:
 
     @property
     def _admin_token(self) -> str:
-        # It is not cached, because a run of the long tests outlasts a token.
-        return self.issue_token()
+        if self.token_seconds < TOKEN_SECONDS:
+            return self.issue_token()
+        # A token is reused for only a part of its life, because a run of the long tests outlasts it.
+        period = int(time.monotonic()) // (TOKEN_SECONDS // 2)
+        if period not in self._admin_tokens:
+            self._admin_tokens[period] = self.issue_token()
+        return self._admin_tokens[period]
 
     def is_valid(self, token: str) -> bool:
         """Return whether Keystone accepts a token."""
@@ -120,7 +130,7 @@ class Keystone:
     def serve_tls(self, certificate: Path, key: Path) -> Iterator[Keystone]:
         """Yield a second server of this Keystone, over TLS."""
         with _run_process(
-            self.directory, certificate.stem, expiration=3600, cache=False, tls=(certificate, key)
+            self.directory, certificate.stem, expiration=TOKEN_SECONDS, cache=False, tls=(certificate, key)
         ) as server:
             yield server
 
@@ -184,7 +194,7 @@ def install() -> Path:
 def run_server(directory: Path, script: str = __file__) -> Iterator[Keystone]:
     """Yield a Keystone with its data in ``directory``. ``script`` starts the server and receives the port."""
     shutil.copytree(_prepare_template(), directory, dirs_exist_ok=True)
-    with _run_process(directory, "hour", expiration=3600, cache=True, script=script) as server:
+    with _run_process(directory, "hour", expiration=TOKEN_SECONDS, cache=True, script=script) as server:
         with contextlib.closing(sqlite3.connect(directory / "keystone.db")) as database, database:
             database.execute("UPDATE endpoint SET url = ?", (server.url,))
         yield server
@@ -205,7 +215,7 @@ def _prepare_template() -> Path:
         shutil.rmtree(staging_directory, ignore_errors=True)
         for name in ("fernet", "credential"):
             (staging_directory / name).mkdir(mode=0o700, parents=True)
-        config = _write_config(staging_directory, "first", expiration=3600, cache=False)
+        config = _write_config(staging_directory, "first", expiration=TOKEN_SECONDS, cache=False)
         manage_command = [str(interpreter.with_name("keystone-manage")), "--config-file", str(config)]
         # keystone-manage requires an owner for the keys only when it runs as root.
         owner_options = ["--keystone-user", "root", "--keystone-group", "root"] if os.geteuid() == 0 else []
@@ -257,7 +267,7 @@ def _run_process(
         process = subprocess.Popen(command, env=environ, stdout=file, stderr=file)
         try:
             _wait_until_ready(process, url, log_path)
-            yield Keystone(url, directory)
+            yield Keystone(url, directory, expiration)
         finally:
             process.terminate()
             process.wait(timeout=START_TIMEOUT_SECONDS)
@@ -286,7 +296,12 @@ def _serve(port: int, *certificate_and_key: str) -> None:
     from socketserver import ThreadingMixIn
     from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
+    # Collecting garbage would take a fifth of the time that Keystone needs to start.
+    gc.disable()
     from keystone.wsgi.api import application  # type: ignore[import-not-found]
+
+    gc.freeze()
+    gc.enable()
 
     class Server(ThreadingMixIn, WSGIServer):
         daemon_threads = True
