@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -71,6 +72,7 @@ def _wait_until_ready(server: subprocess.Popen[bytes], url: str) -> None:
 
 
 def _serve(database_url: str, port: int, prefix: str) -> None:
+    import sqlalchemy
     from tuning_box import app as tuning_box_app  # type: ignore[import-not-found]
     from tuning_box import db
     from werkzeug.serving import run_simple
@@ -79,9 +81,15 @@ def _serve(database_url: str, port: int, prefix: str) -> None:
     app = tuning_box_app.build_app()
     app.config["SQLALCHEMY_DATABASE_URI"] = database_url
     app.config["PROPAGATE_EXCEPTIONS"] = False
+    is_sqlite = database_url.startswith("sqlite")
+    if is_sqlite:
+        # By default, each request would open the database and parse its schema.
+        pool_options = {"poolclass": sqlalchemy.pool.QueuePool, "max_overflow": -1}
+        app.config["SQLALCHEMY_ENGINE_OPTIONS"] = pool_options | {"connect_args": {"check_same_thread": False}}
     with app.app_context():
-        if database_url.startswith("sqlite"):
+        if is_sqlite:
             db.fix_sqlite()
+            sqlalchemy.event.listen(db.db.engine, "connect", _disable_fsync)
         db.db.create_all()
     application = (
         DispatcherMiddleware(lambda _environ, start_response: _respond_not_found(start_response), {prefix: app})
@@ -89,6 +97,11 @@ def _serve(database_url: str, port: int, prefix: str) -> None:
         else app
     )
     run_simple("127.0.0.1", port, application, threaded=True)
+
+
+def _disable_fsync(connection: sqlite3.Connection, _record: object) -> None:
+    connection.execute("PRAGMA synchronous = OFF")
+    connection.execute("PRAGMA journal_mode = MEMORY")
 
 
 def _respond_not_found(start_response: object) -> list[bytes]:
