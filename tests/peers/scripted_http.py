@@ -76,7 +76,6 @@ def reset(connection: socket.socket) -> None:
 def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
     """Run a server with these scripts."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        listener.settimeout(0.05)
         server = ScriptedServer(listener.getsockname()[1], list(scripts))
         threads: list[threading.Thread] = []
 
@@ -84,8 +83,8 @@ def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
             while not server.stopped.is_set():
                 try:
                     connection, _ = listener.accept()
-                except TimeoutError:
-                    continue
+                except OSError:
+                    return
                 thread = threading.Thread(target=_serve_connection, args=(server, connection))
                 thread.start()
                 threads.append(thread)
@@ -96,6 +95,7 @@ def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
             yield server
         finally:
             server.stopped.set()
+            listener.shutdown(socket.SHUT_RDWR)  # This interrupts ``accept``.
             accept_thread.join()
             for thread in threads:
                 thread.join(60)

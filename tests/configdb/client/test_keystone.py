@@ -36,7 +36,7 @@ def serve_configdb(database: Path, is_valid: Callable[[str], bool]) -> Iterator[
         return [b'{"error": {"code": 401, "title": "Unauthorized", "message": "no"}}']
 
     server = make_server("127.0.0.1", 0, check_token, threaded=True)
-    thread = threading.Thread(target=server.serve_forever)
+    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
     thread.start()
     try:
         yield f"http://127.0.0.1:{server.server_port}", tokens
