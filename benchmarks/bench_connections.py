@@ -50,7 +50,10 @@ def _is_served(server: Server, method: str, body: bytes = b"") -> bool:
 
 
 def _measure_load(name: str, load: Load, certificate: tuple[Path, Path] | None) -> Iterator[Measurement]:
-    with tempfile.TemporaryDirectory() as directory, run_service("configdb", Path(directory), certificate) as server:
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        run_service("configdb", Path(directory), certificate, new_interpreter=True) as server,
+    ):
         server.prepare_for_writes()
         with (
             apply_load(load, server.connect, server.port, **server.load_fields) as connections,

@@ -71,15 +71,15 @@ def test_unencodable_characters_are_escaped(cli: CommandLine, nodes_dir: Path) -
     assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     address = ("-r", "astute", "--level", "nodes=2", "--key", "ключ")
     assert cli("config", "override", *SKIP_TYPO_CHECKS, *address, "-v", "Ключ", "-t", "str").code == ExitCode.OK
-    process = processes.run(cli.state, "config", "get", *address, PYTHONIOENCODING="latin-1")
+    process = run_in_shell(cli.state, '"$@"', "config", "get", *address, PYTHONIOENCODING="latin-1")
     assert (process.returncode, process.stdout) == (ExitCode.OK, "\\u041a\\u043b\\u044e\\u0447\n")
-    assert processes.run(cli.state, "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
+    assert run_in_shell(cli.state, '"$@"', "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
 
 
 def test_invalid_utf8_is_accepted_in_paths_only(cli: CommandLine, nodes_dir: Path) -> None:
     undecodable_path = nodes_dir.rename(os.fsdecode(os.fsencode(nodes_dir) + b"\xff"))
     assert cli("plan", "--env", 5, "--from", undecodable_path).code == ExitCode.OK
-    process = processes.run(cli.state, "sync", "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
+    process = run_in_shell(cli.state, '"$@"', "sync", "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
     assert process.returncode == ExitCode.OK, process.stderr
     assert cli("history", "show", "last", "--format", "json").json["source"].endswith(r"trees\xff")
     # What follows "=" is not shown, because it may be a password.

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import subprocess
 import sys
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import IO, TypeAlias
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.optional_steps import STRICT_VARIABLE
+from tests.support.fork_server import PIPE_BYTES, ForkedProcess
 
 TIMEOUT_SECONDS = 120
+Process: TypeAlias = subprocess.Popen[str] | ForkedProcess
 
 
 def build_environ(state: Path, **variables: str) -> dict[str, str]:
@@ -30,20 +34,15 @@ def build_command(*arguments: object) -> list[str]:
 
 
 def run(state: Path, *arguments: object, **variables: str) -> subprocess.CompletedProcess[str]:
-    """Run ``configdb-sync`` with additional environment ``variables``, and wait for it to exit."""
-    return subprocess.run(
-        build_command(*arguments),
-        env=build_environ(state, **variables),
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=TIMEOUT_SECONDS,
-        stdin=subprocess.DEVNULL,
-    )
+    """Run ``configdb-sync`` from the fork server with additional environment ``variables``, and wait for it to exit."""
+    command = [*map(str, arguments)]
+    with run_in_background(command, build_environ(state, **variables)) as process:
+        stdout, stderr = process.communicate(timeout=TIMEOUT_SECONDS)
+        return subprocess.CompletedProcess(command, process.wait(0), stdout, stderr)
 
 
 def start(state: Path, *arguments: object, **variables: str) -> subprocess.Popen[str]:
-    """Like ``run``, but return without waiting."""
+    """Like ``run``, but start a new interpreter as a child of this process, and return without waiting."""
     return subprocess.Popen(
         build_command(*arguments),
         env=build_environ(state, **variables),
@@ -51,6 +50,35 @@ def start(state: Path, *arguments: object, **variables: str) -> subprocess.Popen
         stderr=subprocess.PIPE,
         text=True,
     )
+
+
+@contextlib.contextmanager
+def run_in_background(
+    arguments: Sequence[str],
+    environ: Mapping[str, str],
+    *,
+    setup: str = "",
+    log: IO[str] | None = None,
+    new_interpreter: bool = False,
+) -> Iterator[Process]:
+    """Run ``configdb-sync`` during the block, and then terminate it.
+
+    ``setup`` is Python code that runs first. Standard error goes to the file ``log``, or else to a pipe. The process
+    comes from the fork server, unless the test needs a ``new_interpreter`` that imports everything itself.
+    """
+    process: Process
+    if new_interpreter:
+        command = [sys.executable, "-c", f"{setup}\nfrom configdb_sync.__main__ import run\nrun()", *arguments]
+        process = subprocess.Popen(
+            command, env=environ, stdout=subprocess.PIPE, stderr=log or subprocess.PIPE, text=True, pipesize=PIPE_BYTES
+        )
+    else:
+        process = ForkedProcess(arguments, environ, setup=setup, log=log)
+    try:
+        yield process
+    finally:
+        process.terminate()
+        process.communicate(timeout=TIMEOUT_SECONDS)
 
 
 def fork(action: Callable[[], object], failpoint: str | None = None) -> int:

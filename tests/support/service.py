@@ -5,50 +5,44 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from typing import Any
 
 import requests
 
+from tests.support.processes import Process, run_in_background
+
 URL = re.compile(r"ConfigDB listens on (\S+)\n")
+# keystonemiddleware depends on webob, which imports the deprecated cgi module.
+_WARNINGS_AS_ERRORS = """
+import warnings
+warnings.simplefilter("error")
+warnings.filterwarnings("ignore", "'cgi' is deprecated", DeprecationWarning)
+"""
 
 
 @contextlib.contextmanager
 def run_configdb_server(
-    *arguments: str, environ: dict[str, str] | None = None
-) -> Iterator[tuple[str, subprocess.Popen[str]]]:
+    *arguments: str, environ: dict[str, str] | None = None, new_interpreter: bool = False
+) -> Iterator[tuple[str, Process]]:
     """Start the server on a free loopback port, with warnings as errors. Yield its URL and process."""
-    # keystonemiddleware depends on webob, which imports the deprecated cgi module.
-    warning_options = ["-W", "error", "-W", "ignore:'cgi' is deprecated:DeprecationWarning"]
-    command = [sys.executable, *warning_options, "-m", "configdb_sync", "serve", "configdb"]
-    command += ["--listen", "127.0.0.1:0", *arguments]
-    process = subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environ or dict(os.environ)
-    )
-    try:
+    command = ("serve", "configdb", "--listen", "127.0.0.1:0", *arguments)
+    with run_in_background(
+        command, environ or os.environ, setup=_WARNINGS_AS_ERRORS, new_interpreter=new_interpreter
+    ) as process:
         assert process.stdout is not None
         match = URL.fullmatch(process.stdout.readline())
         assert match, process.communicate(timeout=20)
         yield match[1], process
-    finally:
-        process.terminate()
-        process.communicate(timeout=20)
 
 
 @contextlib.contextmanager
 def run_tenant_endpoint(endpoint: str, environ: dict[str, str]) -> Iterator[str]:
     """Start the tenant service on free loopback ports, and yield the URL of its "admin" or "public" endpoint."""
-    command = [sys.executable, "-m", "configdb_sync", "serve", "tenants", "--admin=127.0.0.1:0", "--public=127.0.0.1:0"]
-    process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environ)
-    try:
+    with run_in_background(("serve", "tenants", "--admin=127.0.0.1:0", "--public=127.0.0.1:0"), environ) as process:
         assert process.stdout is not None
         announcement = next(line for line in process.stdout if re.search(f" {endpoint} .* listens on ", line))
         yield announcement.split()[-1]
-    finally:
-        process.terminate()
-        process.communicate(timeout=20)
 
 
 def create_sample_environment(url: str, headers: dict[str, str] | None = None) -> None:

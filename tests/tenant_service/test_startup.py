@@ -17,7 +17,8 @@ from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.web.access import OpenAccess
 from configdb_sync.infrastructure.web.service import TransportOptions
 from configdb_sync.tenant_service.service import TenantsService, check_listeners
-from tests.tenants.support import run_cli_command, run_tenant_service
+from tests.support.processes import build_environ, run_in_background
+from tests.tenants.support import SERVE_TENANTS, run_cli_command, wait_for_admin_endpoint
 
 
 @pytest.mark.parametrize(
@@ -80,7 +81,9 @@ def test_check_rejects_an_invalid_url(url: str) -> None:
 def test_service_passes_the_check_and_stops_cleanly(tmp_path: Path) -> None:
     temporary_directory = tmp_path / "temporary"
     temporary_directory.mkdir()
-    with run_tenant_service(tmp_path / "state", TMPDIR=str(temporary_directory)) as (api, process):
+    environ = build_environ(tmp_path / "state", TMPDIR=str(temporary_directory))
+    with run_in_background(SERVE_TENANTS, environ, new_interpreter=True) as process:
+        api = wait_for_admin_endpoint(process, tmp_path / "state")
         assert run_cli_command("tenant", "check", f"http://127.0.0.1:{api.port}").code == ExitCode.OK
         metrics = api.get("/metrics").body.decode()
         assert "usage_requests_total" in metrics

@@ -9,7 +9,6 @@ import json
 import re
 import socket
 import ssl
-import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,9 +24,10 @@ from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.urls import build_url
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result
-from tests.support.processes import build_command, build_environ
+from tests.support.processes import Process, build_environ, run_in_background
 from tests.tenant_service import openapi_check
 
+SERVE_TENANTS = ("serve", "tenants", "--admin", "127.0.0.1:0")
 LISTEN_PATTERN = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
 CHANGE_INFO = ChangeInfo("test", "here", "req-test", 1)
 VALID_TENANT_IDS = [
@@ -174,28 +174,21 @@ def encode_json(value: Any) -> bytes:
 
 
 @contextlib.contextmanager
-def run_tenant_service(state: Path, *arguments: str, **environ: str) -> Iterator[tuple[Api, subprocess.Popen[str]]]:
+def run_tenant_service(state: Path, *arguments: str, **environ: str) -> Iterator[tuple[Api, Process]]:
     """Yield the admin endpoint and the process of a running ``serve tenants``."""
-    command = build_command("serve", "tenants", "--admin", "127.0.0.1:0", *arguments)
-    process = subprocess.Popen(
-        command,
-        env=build_environ(state, **environ),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-        pipesize=1 << 20,  # The log is read only at the end, and a full pipe would block the service.
-    )
-    try:
-        assert process.stdout is not None
-        match = LISTEN_PATTERN.search(process.stdout.readline())
-        if match is None:
-            process.terminate()
-            raise AssertionError(process.communicate(timeout=20))
-        token_file = state / "tenants.token"
-        yield Api(int(match[1]), token_file.read_text().strip() if token_file.exists() else ""), process
-    finally:
+    with run_in_background((*SERVE_TENANTS, *arguments), build_environ(state, **environ)) as process:
+        yield wait_for_admin_endpoint(process, state), process
+
+
+def wait_for_admin_endpoint(process: Process, state: Path) -> Api:
+    """Return a client of the admin endpoint once the service has announced it."""
+    assert process.stdout is not None
+    match = LISTEN_PATTERN.search(process.stdout.readline())
+    if match is None:
         process.terminate()
-        process.communicate(timeout=30)
+        raise AssertionError(process.communicate(timeout=20))
+    token_file = state / "tenants.token"
+    return Api(int(match[1]), token_file.read_text().strip() if token_file.exists() else "")
 
 
 def run_cli_command(*arguments: object) -> Result:
@@ -211,7 +204,7 @@ def run_cli_command(*arguments: object) -> Result:
     return Result(int(code or 0), stdout.getvalue(), stderr.getvalue())
 
 
-def read_public_port(process: subprocess.Popen[str]) -> int:
+def read_public_port(process: Process) -> int:
     """Read the port of the public endpoint from the service's output."""
     assert process.stdout is not None
     for line in process.stdout:

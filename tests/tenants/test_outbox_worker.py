@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import signal
 
 import pytest
@@ -11,6 +10,7 @@ from configdb_sync.configdb.client.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.tenants.paths import ResourcePath
 from tests.support import processes
+from tests.support.service import run_configdb_server
 from tests.support.tenant_urls import build_move_url
 from tests.support.waiting import wait_until
 from tests.tenants.support import create_change_info, run_tenant_service, url_for
@@ -156,21 +156,17 @@ def test_service_serves_stored_state_while_configdb_is_down(state: SyncedState) 
 
 @pytest.mark.slow
 def test_workers_that_used_configdb_refuse_moves_once_it_is_down(state: SyncedState) -> None:
-    configdb = processes.start(state.path, "serve", "configdb", "--listen", "127.0.0.1:0", "--auth", "none")
-    try:
-        assert configdb.stdout is not None
-        url = re.findall(r"http://127\.0\.0\.1:\d+\S*", configdb.stdout.readline())[0]
-        with run_tenant_service(state.path, "--configdb", url, "--workers", "2", "--drivers", "none") as (api, _):
-            values_url = f"{url_for('a', ENVIRONMENT_ID, 'astute')}?level=nodes=46"
-            assert {api.get(values_url).status for _ in range(4)} == {200}
-            for source, destination in [("a", "b"), ("b", "a")] * 2:
-                assert api.post(build_move_url(ResourcePath(source), destination)).status == 303
-            wait_until(lambda: state.registry.count_outbox_entries() == 0)
-            configdb.terminate()
-            configdb.wait(60)
-            responses = [api.post(build_move_url(ResourcePath("a"), "b")) for _ in range(4)]
-            assert {(response.status, response.headers.get("retry-after")) for response in responses} == {(503, "5")}
-    finally:
+    with (
+        run_configdb_server("--auth", "none", environ=processes.build_environ(state.path)) as (url, configdb),
+        run_tenant_service(state.path, "--configdb", url, "--workers", "2", "--drivers", "none") as (api, _),
+    ):
+        values_url = f"{url_for('a', ENVIRONMENT_ID, 'astute')}?level=nodes=46"
+        assert {api.get(values_url).status for _ in range(4)} == {200}
+        for source, destination in [("a", "b"), ("b", "a")] * 2:
+            assert api.post(build_move_url(ResourcePath(source), destination)).status == 303
+        wait_until(lambda: state.registry.count_outbox_entries() == 0)
         configdb.terminate()
-        configdb.communicate(timeout=60)
+        configdb.wait(60)
+        responses = [api.post(build_move_url(ResourcePath("a"), "b")) for _ in range(4)]
+        assert {(response.status, response.headers.get("retry-after")) for response in responses} == {(503, "5")}
     state.assert_owned_by("a")

@@ -30,7 +30,7 @@ from tests.support.service import create_sample_environment, run_configdb_server
 def test_server_creates_a_token_serves_and_stops_cleanly(tmp_path: Path) -> None:
     state_dir = tmp_path / "state"
     environ = {name: value for name, value in os.environ.items() if name != "HOME"}
-    with run_configdb_server("--state", str(state_dir), environ=environ) as (url, process):
+    with run_configdb_server("--state", str(state_dir), environ=environ, new_interpreter=True) as (url, process):
         assert process.stdout is not None
         token = (state_dir / "configdb.token").read_text()
         assert str(state_dir / "configdb.token") in process.stdout.readline()

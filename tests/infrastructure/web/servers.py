@@ -8,22 +8,18 @@ import re
 import socket
 import ssl
 import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.support.processes import build_environ
+from tests.support.processes import Process, build_environ, run_in_background
 from tests.support.tools import require_tool
 
 TIMEOUT_SECONDS = 120.0
-_START_SCRIPT = """
+_SETUP_IMPORTS = """
 import os, resource
-from configdb_sync.cli.main import main
 from configdb_sync.infrastructure.web import bulkhead, server, service, workers
-{setup}
-main()
 """
 _ARGUMENTS = {
     "configdb": ("serve", "configdb", "--listen", "127.0.0.1:0", "--workers", "1"),
@@ -55,7 +51,7 @@ class Server:
     tls: bool
     log: Path
     token: str
-    process: subprocess.Popen[str]
+    process: Process
 
     @property
     def path(self) -> str:
@@ -162,29 +158,32 @@ def run_service(
     *arguments: str,
     setup: str = "",
     max_open_files: int | None = None,
+    new_interpreter: bool = False,
 ) -> Iterator[Server]:
     """Run a service with one worker, unless the arguments say otherwise. ``setup`` is Python code that runs first."""
     state_dir, log_path = directory / "state", directory / "log"
     if max_open_files is not None:
         setup += f"\nresource.setrlimit(resource.RLIMIT_NOFILE, ({max_open_files}, {max_open_files}))"
-    command = [sys.executable, "-c", _START_SCRIPT.format(setup=setup), *_ARGUMENTS[kind], *arguments]
+    command = [*_ARGUMENTS[kind], *arguments]
     if certificate is not None:
         certificate_file, key_file = certificate
         command += ["--tls-cert", str(certificate_file), "--tls-key", str(key_file)]
-    with log_path.open("w") as log_file:
-        process = subprocess.Popen(
-            command, env=build_environ(state_dir), stdout=subprocess.PIPE, stderr=log_file, text=True
-        )
-        try:
-            assert process.stdout is not None
-            lines = [process.stdout.readline()]
-            while "--public" in arguments and lines[-1] and "public endpoint" not in lines[-1]:
-                lines.append(process.stdout.readline())
-            ports = [int(port) for port in _URL_PATTERN.findall("".join(lines))]
-            assert ports, log_path.read_text()
-            token_file = state_dir / f"{kind}.token"
-            token = token_file.read_text().strip() if token_file.exists() else ""
-            yield Server(kind, ports[0], ports[-1], certificate is not None, log_path, token, process)
-        finally:
-            process.terminate()
-            process.communicate(timeout=TIMEOUT_SECONDS)
+    with (
+        log_path.open("w") as log_file,
+        run_in_background(
+            command,
+            build_environ(state_dir),
+            setup=_SETUP_IMPORTS + setup,
+            log=log_file,
+            new_interpreter=new_interpreter,
+        ) as process,
+    ):
+        assert process.stdout is not None
+        lines = [process.stdout.readline()]
+        while "--public" in arguments and lines[-1] and "public endpoint" not in lines[-1]:
+            lines.append(process.stdout.readline())
+        ports = [int(port) for port in _URL_PATTERN.findall("".join(lines))]
+        assert ports, log_path.read_text()
+        token_file = state_dir / f"{kind}.token"
+        token = token_file.read_text().strip() if token_file.exists() else ""
+        yield Server(kind, ports[0], ports[-1], certificate is not None, log_path, token, process)
