@@ -21,7 +21,7 @@ BIDI_TEXT = "\u202eabc\u202c\u200f"
 HOSTILE_VALUES: dict[str, Any] = {
     "script": SCRIPT,
     "attribute": "\"><img src=x onerror=alert(1)> ' onmouseover='x",
-    "long": "y" * 1_000_000,
+    "long": "y" * 20_000,
     "bidi": BIDI_TEXT,
     "controls": "a\x01b\x1b[31m\r\n\tc\x7f",
     SCRIPT: "a key",

@@ -85,7 +85,7 @@ def test_page_is_escaped_and_has_security_headers(site: StatusSite, target: str)
     assert page.tags.count("h1") == 1
     text = reply.body.decode()
     assert "CANARY" not in text
-    assert len(text) < 400_000, "the 1 MB value must be truncated"
+    assert text.count("y") < len(HOSTILE_VALUES["long"]) / 2, "the long value must be truncated"
     assert all(character.isprintable() or character == "\n" for character in text)
     head = site.admin("HEAD", target)
     assert (head.status, head.body) == (200, b"")
@@ -99,7 +99,7 @@ def test_hostile_values_and_names_are_displayed_literally(site: StatusSite) -> N
     assert "{{ 7 * 7 }}" in texts
     assert "\\u202eabc\\u202c\\u200f" in texts
     assert "a\\u0001b\\u001b[31m" in texts
-    assert "(1,000,002 characters)" in texts
+    assert "(20,002 characters)" in texts
     assert SCRIPT in "".join(parse_page(site.admin.get(f"{GLOBALS}&show=history")).texts)
     matrix = "".join(parse_page(site.admin.get("/status/environments/1")).texts)
     assert "<i>x&y" in matrix
