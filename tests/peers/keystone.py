@@ -6,6 +6,7 @@ database is cached, so the server starts in seconds.
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import fcntl
 import gc
@@ -214,26 +215,26 @@ def _prepare_template() -> Path:
         staging_directory = directory.with_name("prepared.new")
         shutil.rmtree(staging_directory, ignore_errors=True)
         for name in ("fernet", "credential"):
-            (staging_directory / name).mkdir(mode=0o700, parents=True)
+            _create_key_repository(staging_directory / name)
         config = _write_config(staging_directory, "first", expiration=TOKEN_SECONDS, cache=False)
         manage_command = [str(interpreter.with_name("keystone-manage")), "--config-file", str(config)]
-        # keystone-manage requires an owner for the keys only when it runs as root.
-        owner_options = ["--keystone-user", "root", "--keystone-group", "root"] if os.geteuid() == 0 else []
         bootstrap_arguments = ["bootstrap", "--bootstrap-password", PASSWORD, "--bootstrap-region-id", "RegionOne"]
         for interface in ("public", "internal", "admin"):
             bootstrap_arguments += [
                 f"--bootstrap-{interface}-url",
                 "http://127.0.0.1:1/v3",
             ]  # each copy sets its own URL
-        for command in (
-            ["db_sync"],
-            ["fernet_setup", *owner_options],
-            ["credential_setup", *owner_options],
-            bootstrap_arguments,
-        ):
+        for command in (["db_sync"], bootstrap_arguments):
             virtualenvs.run([*manage_command, *command])
         staging_directory.rename(directory)
     return directory
+
+
+def _create_key_repository(directory: Path) -> None:
+    """Write a staged and a primary Fernet key, like ``keystone-manage fernet_setup``, which takes seconds to start."""
+    directory.mkdir(mode=0o700, parents=True)
+    for name in ("0", "1"):
+        (directory / name).write_bytes(base64.urlsafe_b64encode(os.urandom(32)))
 
 
 def _write_config(directory: Path, name: str, *, expiration: int, cache: bool) -> Path:
