@@ -16,7 +16,8 @@ TOOLS = SUPPORT.parents[1] / f".cache/site-tools-{sys.version_info.major}.{sys.v
 
 def main(arguments: Sequence[str]) -> int:
     try:
-        pip_directory.install(SUPPORT / "site_tools.txt", TOOLS)
+        # Compiling every module takes longer than the installation, and MkDocs imports only a fraction of them.
+        pip_directory.install(SUPPORT / "site_tools.txt", TOOLS, "--no-compile")
     except pip_directory.PipError as error:
         sys.exit(f"docs: {error}")
     environ = os.environ | {
