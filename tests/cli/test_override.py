@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -15,18 +15,24 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import ConfigDBError
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.command_line import CommandLine
+from tests.support.command_line import CommandLine, create_command_line
 
 SYNC_HINT = "configdb-sync sync"
 
 
-@pytest.fixture
-def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
-    with closing(Cloud(tmp_path / "nodes", cli, dict(DEFAULT_SETTINGS))) as cloud:
+@contextmanager
+def open_synced_cloud(cli: CommandLine, nodes_dir: Path) -> Iterator[Cloud]:
+    with closing(Cloud(nodes_dir, cli, dict(DEFAULT_SETTINGS))) as cloud:
         cloud.add_node(1, "primary-controller", debug=False, release="1.9")
         cloud.add_node(2, "compute")
         cloud.sync()
         cli.pop_writes()
+        yield cloud
+
+
+@pytest.fixture
+def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
+    with open_synced_cloud(cli, tmp_path / "nodes") as cloud:
         yield cloud
 
 
@@ -69,42 +75,55 @@ def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None
     assert cloud.read(1, "globals") == {"workers": "auto"}
 
 
-@pytest.mark.parametrize(
-    ("command", "hint"),
-    [
-        ("set workers=4", "--all"),
-        ("set workers=4 --all --node 1", "scope"),
-        ("set workers=4 --node ''", "--node"),
-        ("set workers=4 --node 1,9", "--new-node"),
-        ("set --all", "no key"),
-        ("set workers --all", "KEY=VALUE"),
-        ("set debug=true wrokers=4 --all", "workers"),
-        ("set workers=many --all", "--change-type"),
-        ("set workers=4 workers=5 --all", "twice"),
-        ("set workers=4 --all --for 1h --for 2h", "twice"),
-        ("set 'nova={workers: 1, workers: 2}' --all", "duplicate key"),
-        ("set workers=4 --all --until 2020-01-01", "past"),
-        ("set --remove workers --all", "top-level"),
-        ("set nova.db_password=CANARY --all", "--from-file"),
-        ("set 'nova={users: [{password: CANARY}]}' --all", "--from-file"),
-        ("set 'release=<masked 12ab34cd>' --all", "mask"),
-        ("set --from-file release=- --all", "mask"),
-        ("set --from-file release=/dev/null --all", "empty"),
-        ("set --from-file release --all", "KEY=FILE"),
-        ("set --from-file release=- --from-file workers=- --all", "standard input"),
-        ("set workers=4 --all --sync --dry-run", "--dry-run"),
-        ("set workers=4 --all --from mcollective", "--sync"),
-        ("set workers=4 --all --sync --from /nonexistent", "/nonexistent"),
-        ("set workers=4 --all --sync --from nailgun", "cannot change files"),
-        ("unset workers --all --time-limit 60", "--sync"),
-        ("unset workers --all", "no rule"),
-    ],
-)
-def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> None:
-    output = run_override(cloud, command, stdin="<masked 12ab34cd>", code=ExitCode.USAGE)
-    assert hint in output
-    assert "CANARY" not in output
-    assert not cloud.command_line.pop_writes()
+class TestUsageErrors:
+    """These commands change nothing, so they share a cloud."""
+
+    @pytest.fixture(scope="class")
+    @classmethod
+    def cloud(cls, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cloud]:
+        directory = tmp_path_factory.mktemp("usage")
+        with (
+            pytest.MonkeyPatch.context() as patch,
+            open_synced_cloud(create_command_line(directory / "state", patch), directory / "nodes") as cloud,
+        ):
+            yield cloud
+
+    @pytest.mark.parametrize(
+        ("command", "hint"),
+        [
+            ("set workers=4", "--all"),
+            ("set workers=4 --all --node 1", "scope"),
+            ("set workers=4 --node ''", "--node"),
+            ("set workers=4 --node 1,9", "--new-node"),
+            ("set --all", "no key"),
+            ("set workers --all", "KEY=VALUE"),
+            ("set debug=true wrokers=4 --all", "workers"),
+            ("set workers=many --all", "--change-type"),
+            ("set workers=4 workers=5 --all", "twice"),
+            ("set workers=4 --all --for 1h --for 2h", "twice"),
+            ("set 'nova={workers: 1, workers: 2}' --all", "duplicate key"),
+            ("set workers=4 --all --until 2020-01-01", "past"),
+            ("set --remove workers --all", "top-level"),
+            ("set nova.db_password=CANARY --all", "--from-file"),
+            ("set 'nova={users: [{password: CANARY}]}' --all", "--from-file"),
+            ("set 'release=<masked 12ab34cd>' --all", "mask"),
+            ("set --from-file release=- --all", "mask"),
+            ("set --from-file release=/dev/null --all", "empty"),
+            ("set --from-file release --all", "KEY=FILE"),
+            ("set --from-file release=- --from-file workers=- --all", "standard input"),
+            ("set workers=4 --all --sync --dry-run", "--dry-run"),
+            ("set workers=4 --all --from mcollective", "--sync"),
+            ("set workers=4 --all --sync --from /nonexistent", "/nonexistent"),
+            ("set workers=4 --all --sync --from nailgun", "cannot change files"),
+            ("unset workers --all --time-limit 60", "--sync"),
+            ("unset workers --all", "no rule"),
+        ],
+    )
+    def test_usage_errors_change_nothing(self, cloud: Cloud, command: str, hint: str) -> None:
+        output = run_override(cloud, command, stdin="<masked 12ab34cd>", code=ExitCode.USAGE)
+        assert hint in output
+        assert "CANARY" not in output
+        assert not cloud.command_line.pop_writes()
 
 
 @pytest.mark.slow
