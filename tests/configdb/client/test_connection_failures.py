@@ -6,6 +6,7 @@ These tests run the deployment's command against real Keystone and ConfigDB serv
 from __future__ import annotations
 
 import contextlib
+import functools
 import re
 import ssl
 import threading
@@ -22,6 +23,7 @@ from werkzeug.serving import make_server
 from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.server import app
+from configdb_sync.infrastructure.http import session
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import Authority, create_authority
 from tests.peers import keystone as peer
@@ -257,6 +259,8 @@ def test_failure_is_reported_and_nothing_is_written(
     name: str, servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     case = FAILURE_CASES[name]
+    # None of these failures is temporary, so a retry need not wait.
+    monkeypatch.setattr(session, "Timing", functools.partial(session.Timing, sleep=lambda _: None))
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     files_before = snapshot(nodes_dir)
     for variable, value in case.environ(servers).items():
