@@ -34,7 +34,7 @@ FREE_KILOBYTES = (0, 36, 72, 130, 300)
 def disk() -> Iterator[Path]:
     """The mount point of a small file system."""
     if os.geteuid() != 0:
-        pytest.skip("no root")
+        pytest.skip("needs root")
     # The user that runs PostgreSQL cannot enter pytest's directories.
     with tempfile.TemporaryDirectory(dir="/tmp") as mount_point:
         command = ["mount", "-t", "tmpfs", "-o", "size=16m,mode=755", "tmpfs", mount_point]

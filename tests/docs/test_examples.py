@@ -68,6 +68,7 @@ def read_lines(*globs: str) -> Iterator[tuple[str, str]]:
             yield f"{path.relative_to(ROOT)}:{number}", line
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("path", [ASTUTE, GLOBALS])
 @pytest.mark.parametrize("node", COUNTERPARTS)
 def test_every_example_key_exists_on_a_real_node_with_the_same_type(node: str, path: str) -> None:
@@ -78,6 +79,7 @@ def test_every_example_key_exists_on_a_real_node_with_the_same_type(node: str, p
     assert collect_key_types(load_hiera_file(CLOUD / node / path)) - collect_key_types(recorded) == set()
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("node", COUNTERPARTS)
 def test_example_globals_copies_the_same_astute_keys_as_a_real_node(node: str) -> None:
     astute, globals_values = load_hiera_file(CLOUD / node / ASTUTE), load_hiera_file(CLOUD / node / GLOBALS)
@@ -90,6 +92,7 @@ def test_example_globals_copies_the_same_astute_keys_as_a_real_node(node: str) -
         )
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("node", COUNTERPARTS)
 def test_hierarchy_lists_the_plugin_files_before_the_fuel_9_2_levels(node: str) -> None:
     expected = load_recorded_file(node, "etc/hiera.yaml")
@@ -101,6 +104,7 @@ def test_hierarchy_lists_the_plugin_files_before_the_fuel_9_2_levels(node: str) 
     assert load_hiera_file(CLOUD / node / "etc/hiera.yaml") == expected
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("node", COUNTERPARTS)
 def test_roles_and_metadata_of_a_node_agree_across_all_example_files(node: str) -> None:
     recorded = load_recorded_file(node, ASTUTE)
@@ -115,12 +119,14 @@ def test_roles_and_metadata_of_a_node_agree_across_all_example_files(node: str) 
         assert entries == [(role, fields) for role in globals_values["roles"]]
 
 
+@pytest.mark.needs("real-data")
 def test_puppet_reads_the_keys_of_the_override_files() -> None:
     keys = {key for path in CLOUD.glob("*/etc/hiera/override/**/*.yaml") for key in load_hiera_file(path)}
     assert keys
     assert keys <= load_keys_read_on_compute_node()
 
 
+@pytest.mark.needs("real-data")
 def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None:
     existing_keys = {
         key for path in (ASTUTE, GLOBALS) for key, _ in collect_key_types(load_recorded_file("node-2", path))

@@ -81,7 +81,7 @@ def test_fifo_as_settings_file_is_rejected_without_blocking(ruby: Driver, tmp_pa
     assert "not a regular file" in load_settings(ruby, tmp_path / "pipe")["message"]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="no root")
+@pytest.mark.needs("root")
 def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
     path = write_settings_file(tmp_path, VALID_SETTINGS)
     os.chown(path, 65534, 65534)
@@ -168,7 +168,9 @@ def test_error_names_the_invalid_token_file(ruby: Driver, tmp_path: Path, token:
     assert "accessible to other users" in ruby("data", **request)["message"]
 
 
-def test_default_cache_directory_depends_on_the_user(ruby: Driver, tmp_path: Path) -> None:
+@pytest.mark.parametrize("user", ["any", pytest.param("root", marks=pytest.mark.needs("root"))])
+def test_default_cache_directory_depends_on_the_user(ruby: Driver, tmp_path: Path, user: str) -> None:
+    del user  # The second case makes CI run this as root too.
     settings = ruby.ok("settings", settings=str(write_settings_file(tmp_path, {**VALID_SETTINGS, "cache": None})))
     home = f"{DRIVER_HOME}/.cache/configdb-sync-hiera"
     assert settings["cache"] == ("/var/cache/configdb-sync-hiera" if os.geteuid() == 0 else home)

@@ -237,7 +237,7 @@ def test_unreadable_file_is_rejected(tmp_path: Path, name: str) -> None:
         create_policy(tmp_path / name)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.needs("root")
 def test_file_of_another_user_is_rejected(tmp_path: Path) -> None:
     path = write_policy(tmp_path, "{}")
     os.chown(path, 12345, 12345)

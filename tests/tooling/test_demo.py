@@ -113,6 +113,7 @@ def assert_demo_is_accurate(cli: CommandLine, source: Path, temp_dir: Path, *opt
     return result.stdout
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(
     "name",
     [

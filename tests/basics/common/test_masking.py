@@ -123,6 +123,7 @@ def test_masking_twice_changes_nothing() -> None:
     assert masker.mask((), masker.mask((), document)) == masker.mask((), document)
 
 
+@pytest.mark.needs("real-data")
 def test_real_settings_have_no_false_positive() -> None:
     """In these, a secret either has a secret name or is in a URL. None is masked as a copy or by its neighbors."""
     for directory in sorted((require_data() / "recorded").glob("*/node-*")):

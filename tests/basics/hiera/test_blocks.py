@@ -84,6 +84,7 @@ def test_many_generated_documents_match_a_single_pass(seed: int) -> None:
     assert _assert_generated_documents_match_single_pass(seed, 5000)
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.usefixtures("split_threshold")
 def test_real_files_with_a_line_deleted_or_duplicated_match_a_single_pass() -> None:
     rng = random.Random(0)

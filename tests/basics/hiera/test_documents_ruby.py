@@ -148,6 +148,7 @@ def _pick_representative_files(paths: list[Path]) -> list[Path]:
     return list({(path.parts[path.parts.index("clusters") + 1], path.name): path for path in paths}.values())
 
 
+@pytest.mark.needs("real-data")
 def test_real_files_match_ruby(ruby: RubyOracle) -> None:
     assert _assert_parsed_like_ruby(ruby, [path.read_text(encoding="utf-8") for path in _list_real_files()]) >= 28
 
@@ -175,6 +176,7 @@ def _assert_keys_can_be_rewritten(ruby: RubyOracle, path: Path, step: int = 1) -
     return len(cases)
 
 
+@pytest.mark.needs("real-data")
 def test_sample_of_real_keys_can_be_rewritten_and_reverted(ruby: RubyOracle) -> None:
     assert (
         sum(

@@ -104,6 +104,7 @@ def test_real_keys_match_puppet(real_nodes: list[tuple[RealNode, list[Layer]]], 
     assert sum(map(len, results_by_node)) > 5000
 
 
+@pytest.mark.needs("real-data")
 def test_real_keys_match_hiera_3(real_nodes: list[tuple[RealNode, list[Layer]]], tmp_path: Path) -> None:
     """``hiera_hash`` with Fuel's ``merge_behavior: deeper`` corresponds to the ``deep`` strategy."""
     require_programs("ruby", "hiera")

@@ -11,6 +11,7 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from tests.support.fixtures import require_data
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(
     ("env_id", "layout", "expected"),
     [

@@ -62,11 +62,10 @@ def test_regular_file_is_rejected_as_state_directory(tmp_path: Path) -> None:
         open_state(tmp_path / "state")
 
 
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="no root")
 OTHER_ID = 12345
 
 
-@needs_root
+@pytest.mark.needs("root")
 def test_symlink_of_another_user_is_rejected(tmp_path: Path) -> None:
     """This applies to the directory itself and to its parents. The user's own symlinks are followed."""
     (tmp_path / "real").mkdir(mode=0o700)
@@ -89,7 +88,7 @@ def test_symlink_loop_is_an_error(tmp_path: Path) -> None:
         open_state(tmp_path / "a/state")
 
 
-@needs_root
+@pytest.mark.needs("root")
 @pytest.mark.parametrize(
     ("owner", "group", "mode", "is_safe"),
     [
@@ -118,7 +117,7 @@ def test_parent_must_not_be_writable_by_others(
         assert not (parent / "new").exists()
 
 
-@needs_root
+@pytest.mark.needs("root")
 def test_private_file_must_belong_to_this_user_or_root(tmp_path: Path) -> None:
     """Another user's settings file, token, password or backup is not trusted."""
     path, link = tmp_path / "file", tmp_path / "link"
@@ -134,7 +133,7 @@ def test_private_file_must_belong_to_this_user_or_root(tmp_path: Path) -> None:
         read_private_file(path, "the file", hint="another")
 
 
-@needs_root
+@pytest.mark.needs("root")
 def test_usage_log_and_clouds_yaml_of_another_user_are_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -52,12 +52,14 @@ def format_option(resource_type: str) -> str:
     return str(ServiceOption(resource_type, "DEFAULT/example"))
 
 
+@pytest.mark.needs("real-data")
 def test_each_file_is_the_one_that_its_resource_type_writes(catalogs: Any) -> None:
     resource_types = OPTION_FILES.keys() - TYPES_OF_OTHER_CLOUDS
     paths = {resource_type: OPTION_FILES[resource_type].path for resource_type in resource_types}
     assert paths == {resource_type: catalogs["option_types"].get(resource_type) for resource_type in resource_types}
 
 
+@pytest.mark.needs("real-data")
 def test_every_daemon_of_a_known_service_is_a_reader_of_some_file(catalogs: Any) -> None:
     services = {name.removesuffix(" (pacemaker)") for names in catalogs["services"].values() for name in names}
     programs = {get_resource_program(f"p_{name}") for name in services}
@@ -68,6 +70,7 @@ def test_every_daemon_of_a_known_service_is_a_reader_of_some_file(catalogs: Any)
     assert daemons >= ROUTING_AGENTS
 
 
+@pytest.mark.needs("real-data")
 def test_option_in_a_file_with_unknown_readers_is_announced(catalogs: Any) -> None:
     unknown_types = set(catalogs["option_types_by_role"]["controller"]) - OPTION_FILES.keys()
     assert unknown_types
@@ -80,6 +83,7 @@ def test_option_that_a_routing_agent_reads_is_announced() -> None:
     assert [name for name in resource_types if "lose traffic" not in describe_hazards(format_option(name))] == []
 
 
+@pytest.mark.needs("real-data")
 def test_every_key_that_can_change_neutrons_files_is_announced(catalogs: Any) -> None:
     lookups = {key for keys in catalogs["lookups_of_tasks_that_write_neutron_conf"].values() for key in keys}
     names = lookups - USED_LEAVES.keys() - set(match_keys(lookups, LOOKUPS_WITHOUT_HAZARD))
@@ -89,6 +93,7 @@ def test_every_key_that_can_change_neutrons_files_is_announced(catalogs: Any) ->
     assert sorted(name for name in names if "lose traffic" not in describe_hazards(name)) == []
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("role", ["controller", "compute"])
 def test_started_daemons_are_those_of_openstack_that_the_init_system_runs(catalogs: Any, role: str) -> None:
     projects = {"aodh", *(file.project for file in OPTION_FILES.values())}
@@ -97,15 +102,18 @@ def test_started_daemons_are_those_of_openstack_that_the_init_system_runs(catalo
     assert STARTED_DAEMONS[role].keys() <= set(catalogs["option_types_by_role"][role])
 
 
+@pytest.mark.needs("real-data")
 def test_sync_looks_for_every_file_that_a_catalog_writes(catalogs: Any) -> None:
     assert catalogs["option_types"].items() <= OPTION_PATHS.items()
 
 
+@pytest.mark.needs("real-data")
 def test_fake_nodes_have_the_files_of_their_roles(catalogs: Any) -> None:
     roles = catalogs["option_types_by_role"].items()
     assert {role.removeprefix("primary-"): frozenset(types) for role, types in roles} == TYPES_BY_ROLE
 
 
+@pytest.mark.needs("real-data")
 def test_new_node_is_expected_to_get_no_file_that_its_catalog_lacks(catalogs: Any) -> None:
     settings = {name: {"enabled": True} for name in ("ceilometer", "murano", "sahara")}
     for role, types in catalogs["option_types_by_role"].items():

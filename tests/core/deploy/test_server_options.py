@@ -142,6 +142,7 @@ def test_plugins_agent_remains_a_reader() -> None:
     assert narrowed == ServiceFile(own, (), (plugin,), unsupervised=(SERVER,))
 
 
+@pytest.mark.needs("real-data")
 def test_tables_agree_with_the_options_that_real_daemons_have_registered() -> None:
     recording = json.loads((require_data() / "recorded/services/neutron-registered-options.json").read_bytes())
     titles = {

@@ -67,6 +67,7 @@ def predict_lookup_results(results: dict[str, Any], rules: dict[str, Any]) -> di
     return expected
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("server", ["sqlite"])
 @pytest.mark.parametrize("release", ["fuel-9.2", "newton"])
 def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release: str, tmp_path: Path) -> None:

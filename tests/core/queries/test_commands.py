@@ -289,6 +289,7 @@ def test_large_diff_is_summarized_unless_details_are_requested(synced_cli: Comma
     assert len(synced_cli("diff", "--env", "5,6", "-f", "json").json["differences"]) == 207
 
 
+@pytest.mark.needs("real-data")
 def test_real_environment_gives_the_same_lookups_from_configdb_and_files(cli: CommandLine, tmp_path: Path) -> None:
     root = fixtures.copy_environment(16, tmp_path / "env-16")
     assert cli("sync", "--env", 16, "--from", root).code == ExitCode.OK

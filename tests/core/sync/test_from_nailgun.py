@@ -24,7 +24,7 @@ from tests.support.nailgun import Nailgun, load_nailgun, serve_with_login
 
 
 @pytest.fixture
-def mitaka() -> Iterator[Nailgun]:
+def mitaka(needs_real_data: None) -> Iterator[Nailgun]:
     """Environment 16 of Nailgun 9.0.1."""
     server = load_nailgun("9.0.1").set_all_statuses("ready")
     with serve_with_login(server):
@@ -32,7 +32,7 @@ def mitaka() -> Iterator[Nailgun]:
 
 
 @pytest.fixture
-def newton() -> Iterator[Nailgun]:
+def newton(needs_real_data: None) -> Iterator[Nailgun]:
     """Environment 7 of Newton's Nailgun."""
     server = load_nailgun("newton").set_all_statuses("ready")
     with serve_with_login(server):

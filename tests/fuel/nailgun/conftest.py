@@ -21,7 +21,7 @@ ClientFactory = Callable[..., NailgunClient]
 
 
 @pytest.fixture(params=RELEASES)
-def nailgun(request: pytest.FixtureRequest) -> Iterator[Nailgun]:
+def nailgun(needs_real_data: None, request: pytest.FixtureRequest) -> Iterator[Nailgun]:
     """A running fake Nailgun for each release, with recorded responses."""
     server = load_nailgun(request.param)
     with serve_nailgun(server):

@@ -17,6 +17,8 @@ from tests.support.fixtures import require_data
 from tests.support.keystone import EXISTING_TOKEN
 from tests.support.nailgun import Nailgun, create_nailgun, serve_nailgun
 
+pytestmark = pytest.mark.needs("real-data")
+
 RECORDED_RELEASES = ("9.0.1", "9.2", "newton")
 TASK = "top-role-compute"
 REPLY = "answer"  # the field of the recordings

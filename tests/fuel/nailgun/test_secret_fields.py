@@ -9,6 +9,7 @@ from configdb_sync.fuel.nailgun.connect import connect
 from tests.support.nailgun import load_nailgun, serve_nailgun
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
 def test_fields_of_recorded_attributes_are_keys_of_the_deployment_data(release: str) -> None:
     nailgun = load_nailgun(release)
@@ -17,6 +18,7 @@ def test_fields_of_recorded_attributes_are_keys_of_the_deployment_data(release: 
     assert all(name in nailgun.deployment[0][section] for section, name in fields)
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(("release", "names"), [("9.0.1", ()), ("9.2", ("port_code", "lag_code"))])
 def test_fields_of_nics_and_bonds_are_keys_of_the_network_scheme(release: str, names: tuple[str, ...]) -> None:
     nailgun = load_nailgun(release)

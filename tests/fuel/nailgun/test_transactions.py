@@ -359,6 +359,7 @@ def test_unusable_data_of_a_transaction_is_an_error(server: Nailgun, client: Nai
     assert client.list_undeployed_changes(ENV) == (UndeployedChange("attributes"),)
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(("release", "version"), [("9.0.1", "mitaka-9.0"), ("newton", "newton-10.0")])
 def test_recorded_release_and_tasks_are_parsed(create_client: ClientFactory, release: str, version: str) -> None:
     server = load_nailgun(release)

@@ -10,11 +10,15 @@ from pathlib import Path
 import pytest
 
 
+@pytest.fixture(params=["this user", pytest.param("another user", marks=pytest.mark.needs("root"))])
+def owner(request: pytest.FixtureRequest) -> tuple[int, int]:
+    """A user ID and a group ID to which the test can give a file."""
+    return (os.geteuid(), os.getegid()) if request.param == "this user" else (7, 8)
+
+
 @pytest.fixture
-def small_disk(tmp_path: Path) -> Iterator[Path]:
+def small_disk(needs_root: None, tmp_path: Path) -> Iterator[Path]:
     """The mount point of a 64 KB file system."""
-    if os.geteuid() != 0:
-        pytest.skip("no root")
     mount_point = tmp_path / "small"
     mount_point.mkdir()
     command = ["mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", str(mount_point)]

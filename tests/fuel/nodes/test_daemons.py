@@ -146,6 +146,7 @@ def test_silent_init_system_is_not_taken_for_one_without_daemons(shell: RootedSh
     assert "initctl list failed" in get_message(shell.services.read_files({NODE: {"nova_config": ()}})[NODE])
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(
     ("recording", "jobs", "resource_type", "expected"),
     [

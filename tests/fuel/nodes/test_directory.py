@@ -402,7 +402,7 @@ def run_as_nobody(script: str, *arguments: str) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0, reason="no root")
+@pytest.mark.needs("root")
 def test_unprivileged_user_gets_a_permission_error_for_each_protected_file(public_directory: Path) -> None:
     node_dir = create_node(public_directory)
     (node_dir / "etc/hiera/locked.yaml").write_bytes(b"x: 1\n")
@@ -441,6 +441,7 @@ def test_unprivileged_user_gets_a_permission_error_for_each_protected_file(publi
     assert sorted(entry.name for entry in shared_dir.iterdir()) == ["mine.yaml", "roots.yaml"]
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(
     ("env", "node_count", "targets_by_path"),
     [

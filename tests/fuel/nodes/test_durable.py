@@ -28,7 +28,7 @@ NEW_CONTENT = ASTUTE + b"more: 1\n"
 def disk(needs_ext4: None, tmp_path: Path) -> Iterator[Path]:
     """A mounted file system that does not flush by itself for ten minutes."""
     if os.geteuid() != 0:
-        pytest.skip("no root: nothing can be mounted")
+        pytest.skip("needs root")
     image, mount_point = tmp_path / "disk", tmp_path / "mounted"
     mount_point.mkdir()
     with image.open("wb") as file:

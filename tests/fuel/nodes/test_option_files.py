@@ -138,8 +138,7 @@ def test_write_changes_one_line_of_a_file_that_has_a_section_twice(node: Node) -
     assert "CANARY" not in str([data for agent, data in node.shell.requests if agent == "execute_shell_command"])
 
 
-def test_file_keeps_its_owner_mode_and_link(node: Node, tmp_path: Path) -> None:
-    owner = (12, 34) if os.geteuid() == 0 else (os.getuid(), os.getgid())
+def test_file_keeps_its_owner_mode_and_link(node: Node, tmp_path: Path, owner: tuple[int, int]) -> None:
     os.chown(node.path, *owner)
     node.path.symlink_to(node.path.rename(tmp_path / "real.conf"))
     assert (node.keep(), node.write({"DEFAULT/debug": ("no",)})) == (None, None)

@@ -130,6 +130,7 @@ def test_sample_has_the_ages_of_the_youngest_daemon_and_of_the_init_system(shell
     assert take_sample(shell).age == pytest.approx(30, abs=1)
 
 
+@pytest.mark.needs("real-data")
 def test_each_api_behind_fuels_haproxy_is_probed() -> None:
     rows = csv.DictReader(read_recording("nodes/haproxy-1.6-show-stat.csv").splitlines())
     programs = {get_program(f"haproxy:{row['# pxname']}") for row in rows if row["svname"] == "node-19"}
@@ -137,6 +138,7 @@ def test_each_api_behind_fuels_haproxy_is_probed() -> None:
     assert programs - probed <= {"horizon", "horizon-ssl", "murano_rabbitmq", "mysqld", "nova-novncproxy"}
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(
     ("state", "expected"),
     [
@@ -161,6 +163,7 @@ def test_galera_is_asked_only_on_a_node_with_a_database(shell: RootedShell) -> N
     assert "CANARY" not in repr(sample)
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(
     ("state", "unhealthy"),
     [

@@ -18,6 +18,8 @@ from tests.fuel.nodes.rooted_shell import RootedShell, create_shell
 from tests.support.fixtures import make_writable, require_data
 from tests.support.manifests import write_files
 
+pytestmark = pytest.mark.needs("real-data")
+
 NODE_19, NODE_20 = "node-19.test.domain.local", "node-20.test.domain.local"
 ENGINE, POLLING = "pacemaker:p_heat-engine", "pacemaker:p_ceilometer-agent-central"
 HAPROXY, RABBITMQ, VIP = "pacemaker:p_haproxy", "pacemaker:p_rabbitmq-server", "pacemaker:vip__management"

@@ -37,7 +37,7 @@ def get_error_messages(snapshot: NodeSnapshot) -> dict[str, str]:
     return {path: error.message for path, error in snapshot.errors.items()}
 
 
-def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path) -> None:
+def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path, owner: tuple[int, int]) -> None:
     node_dir = create_node(tmp_path)
     nested_dir = node_dir / "etc/hiera/override/configuration"
     nested_dir.mkdir(parents=True)
@@ -46,8 +46,7 @@ def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path) -> Non
     (nested_dir / "empty.yaml").write_bytes(b"")
     (node_dir / "etc/hiera/README").write_text("no settings")
     (node_dir / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
-    if os.geteuid() == 0:
-        os.chown(nested_dir / "cluster.yaml", 7, 8)
+    os.chown(nested_dir / "cluster.yaml", *owner)
     snapshot = read_snapshot(node_dir)
     assert list(snapshot.files) == [
         ".hidden.yaml",
@@ -65,6 +64,7 @@ def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path) -> Non
     assert cluster.target == "/etc/hiera/override/configuration/cluster.yaml"
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("env", [7, 13, 16, 37])
 def test_real_trees_read_the_same_as_from_a_directory(tmp_path: Path, env: int) -> None:
     nodes_dir = fixtures.copy_environment(env, tmp_path / "trees")

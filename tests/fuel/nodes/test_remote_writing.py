@@ -63,11 +63,10 @@ def node_dir(tmp_path: Path) -> Path:
     return create_node(tmp_path)
 
 
-def test_write_changes_only_the_target(node_dir: Path) -> None:
+def test_write_changes_only_the_target(node_dir: Path, owner: tuple[int, int]) -> None:
     target = node_dir / TARGET
     target.chmod(0o640)
-    if os.geteuid() == 0:
-        os.chown(target, 7, 8)
+    os.chown(target, *owner)
     before = snapshot_tree(node_dir)
     nodes = open_nodes(node_dir)
     written_file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))

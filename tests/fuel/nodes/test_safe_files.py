@@ -26,10 +26,8 @@ chmod 755 .; chmod 600 private; chmod 700 closed
 
 
 @pytest.fixture
-def shell() -> Iterator[RootedShell]:
+def shell(needs_root: None) -> Iterator[RootedShell]:
     """A node on which Nova owns its directory. Unlike ``tmp_path``, other users can reach it."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
     with tempfile.TemporaryDirectory(dir="/tmp") as directory:
         shell = create_shell(Path(directory))
         prepare(shell, FILES)

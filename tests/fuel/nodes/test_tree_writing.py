@@ -74,7 +74,7 @@ def test_symlink_that_replaced_the_file_is_not_touched(directory: Directory) -> 
     assert directory.list_names() == ["moved", "x.yaml"]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="no root")
+@pytest.mark.needs("root")
 def test_owner_and_group_are_preserved(directory: Directory) -> None:
     """FILE-02: the file is replaced by a new one, which would otherwise belong to the writer."""
     os.chown(directory.file, 1234, 4321)
@@ -222,9 +222,8 @@ def test_create_never_replaces_a_file_that_appears_concurrently(
     assert directory.list_names() == ["x.yaml", "y.yaml"]
 
 
-def test_new_file_inherits_the_directorys_owner(directory: Directory) -> None:
-    if os.geteuid() == 0:
-        os.chown(directory.path, 1234, 4321)
+def test_new_file_inherits_the_directorys_owner(directory: Directory, owner: tuple[int, int]) -> None:
+    os.chown(directory.path, *owner)
     file_stat = tree_writing.create(directory.descriptor, "y.yaml", NEW_CONTENT, 0o640)
     parent = directory.path.stat()
     assert (file_stat.st_uid, file_stat.st_gid, stat.S_IMODE(file_stat.st_mode)) == (

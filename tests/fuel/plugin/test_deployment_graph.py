@@ -145,6 +145,7 @@ def test_every_relation_resolves_in_each_release(release: str) -> None:
     assert [relation for relation in iter_relations(PLUGIN_TASKS) if not resolved[relation]] == []
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
 def test_graph_model_resolves_relations_like_a_recorded_nailgun(release: str) -> None:
     """``serialised_task.json`` is Nailgun's response for a task with the same relations."""
@@ -162,6 +163,7 @@ def test_graph_model_resolves_relations_like_a_recorded_nailgun(release: str) ->
     assert successors == {(relation["name"], relation["node_id"]) for relation in recorded_task["required_for"]}
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
 def test_plugin_tasks_are_ordered_correctly_in_a_recorded_graph(release: str) -> None:
     data_dir = require_data() / "nailgun" / release

@@ -28,6 +28,7 @@ def data_file(tmp_path: Path, release: str) -> Path:
     return path
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("staged", [True, False])
 def test_enabled_plugin_is_recognized(tmp_path: Path, data_file: Path, staged: bool) -> None:
     settings = read_settings({}, {}, None, load_plugin_layers(Master(tmp_path), tmp_path, 1, staged=staged))
@@ -35,6 +36,7 @@ def test_enabled_plugin_is_recognized(tmp_path: Path, data_file: Path, staged: b
     assert settings.nailgun == "https://10.20.0.2:8443"
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize("keep_section", [True, False])
 @pytest.mark.parametrize("plugins", [[], [{"name": "ldap"}]])
 def test_disabled_plugin_is_recognized(tmp_path: Path, data_file: Path, plugins: object, keep_section: bool) -> None:
@@ -45,6 +47,7 @@ def test_disabled_plugin_is_recognized(tmp_path: Path, data_file: Path, plugins:
     assert load_plugin_layers(Master(tmp_path), tmp_path, 1, staged=False) == ()
 
 
+@pytest.mark.needs("real-data")
 def test_fake_deployment_data_matches_the_recording(release: str) -> None:
     recorded_data = yaml.safe_load(read_recording(release))
     del recorded_data[PLUGIN_NAME]["page_url"]  # The form had this field when the data was recorded.
@@ -59,6 +62,7 @@ def test_fake_deployment_data_matches_the_recording(release: str) -> None:
     assert all(type(recorded_data["nodes"][0][key]) is type(value) for key, value in environment["nodes"][0].items())
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.usefixtures("data_file")
 def test_the_environments_nodes_are_listed(tmp_path: Path, release: str) -> None:
     assert Master(tmp_path).list_node_ids(1) == frozenset({"1", "2", "3"} if release == "newton" else {"1", "2"})

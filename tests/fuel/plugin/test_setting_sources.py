@@ -133,6 +133,7 @@ def test_running_plugin_directory_is_preferred_to_the_newest(master: Master) -> 
     assert master.find_plugin_directory(plugins / "configdb-sync-0.9/configdb_sync") == plugins / "configdb-sync-0.9"
 
 
+@pytest.mark.needs("real-data")
 @pytest.mark.parametrize(("release", "file"), [("9.0.1", "astute-master.yaml"), ("newton", "cluster.yaml")])
 def test_recorded_deployment_data_is_read(master: Master, release: str, file: str) -> None:
     name = file.replace("-master", "")
