@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,7 @@ from tests.core.sync.helpers import (
 from tests.support import fixtures
 from tests.support.command_line import CommandLine, snapshot, snapshot_contents
 
-ENVIRONMENTS = fixtures.list_environment_ids() or [None]
+ENVIRONMENTS: Sequence[int | None] = fixtures.list_environment_ids() or (None,)
 LARGE_RECORDINGS = {13, 37}
 
 pytestmark = pytest.mark.needs("real-data")
