@@ -17,6 +17,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
+from tests.lab.silence import expect_replies_only_from
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.simulator.bus import Simulator
@@ -114,7 +115,8 @@ def test_tls_requires_the_right_ca(doctor: Doctor, tmp_path: Path) -> None:
     broker = doctor.laboratory.broker
     certificate, key = broker.authority.sign("doctor")
     tls_options: dict[str, Any] = {"port": broker.tls_port, "ssl": 1, "ssl_cert": certificate, "ssl_key": key}
-    checks = doctor(**tls_options, ssl_ca=broker.authority.certificate)
+    with expect_replies_only_from(*doctor.laboratory.nodes):
+        checks = doctor(**tls_options, ssl_ca=broker.authority.certificate)
     assert f"127.0.0.1:{broker.tls_port} (TLS verified)" in checks["broker"]
     other_ca = create_authority(tmp_path, "other").certificate
     checks = doctor(**tls_options, ssl_ca=other_ca, code=ExitCode.NODES)
@@ -157,7 +159,10 @@ def test_failing_nodes_are_named(doctor: Doctor) -> None:
         with run_simulated_nodes(doctor.laboratory, "71", "72", "73"):
             checks = doctor("--env", 5, "--nailgun", url)
             assert checks["nodes"] == "ok: 3 replied, the required agents work, 6 settings files found"
-        with run_simulated_nodes(doctor.laboratory, "71", "72", undeployed_id="72", faults="71=exit:42"):
+        with (
+            run_simulated_nodes(doctor.laboratory, "71", "72", undeployed_id="72", faults="71=exit:42"),
+            expect_replies_only_from("71", "72"),
+        ):
             checks = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
     assert checks["nodes"].startswith(
         "failed: 3 of 3 nodes cannot be synced: node 71: the command could not be started"
@@ -166,12 +171,18 @@ def test_failing_nodes_are_named(doctor: Doctor) -> None:
 
 
 def test_clock_skew_is_reported(doctor: Doctor) -> None:
-    with run_simulated_nodes(doctor.laboratory, "74", clock_offset=500):
+    with (
+        run_simulated_nodes(doctor.laboratory, "74", clock_offset=500),
+        expect_replies_only_from(*doctor.laboratory.nodes, "74"),
+    ):
         checks = doctor()
     assert "5 replied" in checks["nodes"]
     assert "clocks are off: node 74 by +" in checks["nodes"]
 
 
 def test_undeployed_node_is_not_a_failure(doctor: Doctor) -> None:
-    with run_simulated_nodes(doctor.laboratory, "75", undeployed_id="75"):
+    with (
+        run_simulated_nodes(doctor.laboratory, "75", undeployed_id="75"),
+        expect_replies_only_from(*doctor.laboratory.nodes, "75"),
+    ):
         assert doctor()["nodes"].endswith("1 not deployed yet")

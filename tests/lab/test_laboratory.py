@@ -26,6 +26,8 @@ from configdb_sync.fuel.mcollective.transport import BrokerLostError
 from tests.cli.support import get_node_results, list_unresponsive_node_ids
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
+from tests.lab.silence import expect_replies_only_from
+from tests.support.command_line import CommandLine
 from tests.support.waiting import wait_until
 
 NODE_IDS = ("1", "2", "3", "4")
@@ -61,7 +63,8 @@ def run_command(rpc: BusRpc, command: bytes | str, identity: str = "1") -> dict[
 
 def test_all_nodes_reply_to_a_ping(rpc: BusRpc) -> None:
     assert rpc.discover(timeout=60, expected=NODE_IDS) == list(NODE_IDS)
-    assert rpc.discover(timeout=SILENCE_SECONDS) == list(NODE_IDS)
+    # Without expected nodes, discovery always takes its whole timeout. A busy machine may need several short pings.
+    wait_until(lambda: rpc.discover(timeout=1) == list(NODE_IDS))
 
 
 def test_command_runs_in_each_nodes_private_directories(laboratory: Laboratory, rpc: BusRpc) -> None:
@@ -144,7 +147,8 @@ def test_unknown_action_fails_and_unknown_agent_times_out(rpc: BusRpc) -> None:
 
 def test_stopped_node_times_out_while_the_others_reply(laboratory: Laboratory, rpc: BusRpc) -> None:
     laboratory.nodes["3"].process.kill()
-    outcomes = index_by_identity(rpc.call(*SHELL_ACTION, {"cmd": "true"}, [*NODE_IDS, "99"], timeout=SILENCE_SECONDS))
+    with expect_replies_only_from("1", "2", "4"):
+        outcomes = index_by_identity(rpc.call(*SHELL_ACTION, {"cmd": "true"}, [*NODE_IDS, "99"], timeout=60))
     assert {node_id for node_id, outcome in outcomes.items() if isinstance(outcome, NoReply)} == {"3", "99"}
     assert {node_id for node_id, outcome in outcomes.items() if isinstance(outcome, Reply)} == {"1", "2", "4"}
 
@@ -316,7 +320,7 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     caplog.set_level(logging.DEBUG)
     secrets = (laboratory.psk, laboratory.broker.password)
     with subprocess.Popen(
-        [*DOCTOR_COMMAND, str(laboratory.config), "--mco-timeout", str(SILENCE_SECONDS)],
+        [*DOCTOR_COMMAND, str(laboratory.config), "--node", ",".join(NODE_IDS), "--mco-timeout", str(SILENCE_SECONDS)],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -333,16 +337,12 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     assert not any(secret in visible_text for secret in secrets)
 
 
-def test_doctor_reports_the_node_that_does_not_reply(laboratory: Laboratory) -> None:
-    process = subprocess.run(
-        [*DOCTOR_COMMAND, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", str(SILENCE_SECONDS)],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=120,
-    )
-    assert process.returncode == 3, process.stderr
-    assert list_unresponsive_node_ids(process.stdout) == ["99"]
+def test_doctor_reports_the_node_that_does_not_reply(laboratory: Laboratory, cli: CommandLine) -> None:
+    options = ("--node", "1,2,3,4,99", "--mco-timeout", SILENCE_SECONDS, "--format", "json")
+    with expect_replies_only_from(*NODE_IDS):
+        result = cli("doctor", "--mco-config", laboratory.config, *options)
+    assert result.code == 3, result.err
+    assert list_unresponsive_node_ids(result.out) == ["99"]
 
 
 def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Path) -> None:

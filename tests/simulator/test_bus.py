@@ -30,6 +30,7 @@ from tests.fuel.nodes.trees import ASTUTE, create_node
 from tests.lab import laboratory
 from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
 from tests.lab.nodes import build_mcollective_command
+from tests.lab.silence import expect_replies_only_from
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.simulator.bus import Simulator
@@ -133,7 +134,7 @@ def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
 
 def test_duplicate_and_delayed_replies_are_harmless(lab: Laboratory) -> None:
     faults = ("1=duplicate", "2=delay:0.3")
-    with simulate_nodes(lab, 3, *faults), BusRpc(lab.build_settings()) as bus:
+    with simulate_nodes(lab, 3, *faults), BusRpc(lab.build_settings()) as bus, expect_replies_only_from("1", "2", "3"):
         nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, discovery_timeout=SILENCE_SECONDS)
         assert list(nodes.list_ids()) == ["1", "2", "3"]
         outcomes = list(nodes.read(["1", "2", "3"]))
@@ -143,7 +144,7 @@ def test_duplicate_and_delayed_replies_are_harmless(lab: Laboratory) -> None:
 
 def test_discovery_finds_mute_nodes_but_not_silent_ones(lab: Laboratory) -> None:
     """A mute node replies only to pings, and a silent node to nothing."""
-    with simulate_nodes(lab, 3, "1=silent", "2=mute"), connect_nodes(lab) as nodes:
+    with simulate_nodes(lab, 3, "1=silent", "2=mute"), connect_nodes(lab) as nodes, expect_replies_only_from("2", "3"):
         assert list(nodes.list_ids()) == ["2", "3"]
 
 
@@ -239,7 +240,8 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: 
         simulation.trees["3"].put(path, dataclasses.replace(file, content=file.content + b"by_hand: 1\n"))
         assert list_findings(ExitCode.DRIFT) == ["drifted 3"]
         simulation.faults = {"3": parse_fault("mute")}
-        assert list_findings(ExitCode.PARTIAL, "--mco-timeout", SILENCE_SECONDS) == ["drifted 3", "node-failed 3"]
+        with expect_replies_only_from("1", "2"):
+            assert list_findings(ExitCode.PARTIAL, "--mco-timeout", SILENCE_SECONDS) == ["drifted 3", "node-failed 3"]
         simulation.faults = {}
         assert [entry["status"] for entry in nailgun.notifications] == ["unread", "unread"]
         assert cli("sync", *bus_options).code == ExitCode.OK
@@ -248,7 +250,7 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: 
 
 
 pytestmark = pytest.mark.usefixtures("temporary_state")
-DOCTOR_OPTIONS = ("--node", "1,50,51", "--mco-timeout", str(SILENCE_SECONDS), "--format", "json")
+DOCTOR_COMMAND = ("doctor", "--mco-timeout", SILENCE_SECONDS, "--format", "json")
 
 
 def build_simulator_command(lab: Laboratory, *arguments: str) -> list[str]:
@@ -259,17 +261,16 @@ def run_command(command: list[str]) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=120)
 
 
-def test_simulator_stops_on_sigterm_and_rejects_node_ids_already_in_use(lab: Laboratory) -> None:
+def test_simulator_stops_on_sigterm_and_rejects_node_ids_already_in_use(lab: Laboratory, cli: CommandLine) -> None:
     with subprocess.Popen(
         build_simulator_command(lab, "--simulate", "50"), stdout=subprocess.PIPE, text=True
     ) as process:
         try:
             assert process.stdout is not None
             assert "50 nodes are running on 127.0.0.1:" in process.stdout.readline()
-            doctor_run = run_command(
-                [sys.executable, "-m", "configdb_sync", "doctor", *DOCTOR_OPTIONS, "--mco-config", str(lab.config)]
-            )
-            assert list_unresponsive_node_ids(doctor_run.stdout) == ["51"], doctor_run.stderr
+            with expect_replies_only_from("1", "50"):
+                doctor_run = cli(*DOCTOR_COMMAND, "--node", "1,50,51", "--mco-config", lab.config)
+            assert list_unresponsive_node_ids(doctor_run.out) == ["51"], doctor_run.err
             second_simulator = run_command(build_simulator_command(lab, "--simulate", "3"))
             assert second_simulator.returncode == 2
             assert "IDs are already in use on this bus: 1, 2, 3" in second_simulator.stderr
@@ -278,18 +279,16 @@ def test_simulator_stops_on_sigterm_and_rejects_node_ids_already_in_use(lab: Lab
         assert process.wait(60) == 0
 
 
-def test_simulator_starts_its_own_broker_by_default(lab: Laboratory) -> None:
+def test_simulator_starts_its_own_broker_by_default(lab: Laboratory, cli: CommandLine) -> None:
     command = [sys.executable, "-m", "tests.lab", "--simulate", "3", "--fault", "2=silent"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
             config = process.stdout.readline().split("--mco-config ")[1].strip()
             assert "3 nodes are running on 127.0.0.1:" in process.stdout.readline()
-            options = ("--node", "1,2,3", "--mco-timeout", str(SILENCE_SECONDS), "--format", "json")
-            doctor_run = run_command(
-                [sys.executable, "-m", "configdb_sync", "doctor", *options, "--mco-config", config]
-            )
-            assert list_unresponsive_node_ids(doctor_run.stdout) == ["2"], doctor_run.stderr
+            with expect_replies_only_from("1", "3"):
+                doctor_run = cli(*DOCTOR_COMMAND, "--node", "1,2,3", "--mco-config", config)
+            assert list_unresponsive_node_ids(doctor_run.out) == ["2"], doctor_run.err
         finally:
             os.kill(process.pid, signal.SIGTERM)
         assert process.wait(60) == 0

@@ -10,6 +10,7 @@ import pytest
 from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, create_fuel_nodes, find_changed_paths, find_secret_files
 from tests.hiera_backend.servers import Server, serve_configdb
 from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
+from tests.lab.silence import expect_replies_only_from
 from tests.support.command_line import CommandLine, create_command_line, snapshot_contents
 
 REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
@@ -43,11 +44,13 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
         foreign_contents = snapshot_contents(foreign_node.root)
         assert all(find_secret_files(node.root) for node in (complete_node, partial_node, foreign_node))
         bus_options = ("--mco-config", laboratory.config)
-        dry_run = cli(*REMOVE, *bus_options, "--dry-run", "--format", "json")
+        with expect_replies_only_from(*laboratory.nodes):
+            dry_run = cli(*REMOVE, *bus_options, "--dry-run", "--format", "json")
         results = [entry["result"] for entry in dry_run.json["nodes"]]
         assert (dry_run.code, results) == (0, ["installed", "installed", "skipped", "not-installed"])
         assert find_secret_files(complete_node.root)
-        removal = cli(*REMOVE, *bus_options, "--format", "json")
+        with expect_replies_only_from(*laboratory.nodes):
+            removal = cli(*REMOVE, *bus_options, "--format", "json")
         results = [entry["result"] for entry in removal.json["nodes"]]
         assert (removal.code, results) == (0, ["removed", "removed", "skipped", "not-installed"])
         assert "CANARY" not in removal.out + removal.err
@@ -55,7 +58,8 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
             assert find_changed_paths(node.root, original_contents) == []
             assert find_secret_files(node.root) == []
         assert snapshot_contents(foreign_node.root) == foreign_contents
-        second_removal = cli(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", SILENCE_SECONDS)
+        with expect_replies_only_from(*laboratory.nodes):
+            second_removal = cli(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", SILENCE_SECONDS)
         assert second_removal.code == 3
         assert {"node 1: not installed", "node 2: not installed"} <= set(second_removal.out.splitlines())
         assert "node 9: failed: the node did not respond" in second_removal.out

@@ -13,6 +13,7 @@ import shutil
 import stat
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -30,6 +31,7 @@ from configdb_sync.fuel.nodes.remote.agents import Agents
 from tests.fuel.nodes.trees import get_permissions, is_directory
 from tests.lab import laboratory
 from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
+from tests.lab.silence import expect_replies_only_from
 from tests.support import fixtures
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot, snapshot_contents
 
@@ -177,7 +179,7 @@ def test_secrets_stay_out_of_process_lists_and_output(
     stop = threading.Event()
 
     def scan_process_list() -> None:
-        while not stop.is_set():
+        while not stop.wait(0.001):
             for process in Path("/proc").iterdir():
                 if process.name.isdigit():
                     try:
@@ -304,13 +306,13 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
     def upload_and_kill(self: Agents, *arguments: Any, **options: Any) -> list[Outcome]:
         outcomes = list(upload(self, *arguments, **options))
         node.process.kill()
+        silence.enter_context(expect_replies_only_from())
         return outcomes
 
     monkeypatch.setattr(Agents, "upload", upload_and_kill)
     short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=SILENCE_SECONDS)
-    with pytest.raises(
-        NodeFileError, match=r"node 121, file globals\.yaml: cannot be written: the node did not respond"
-    ):
+    message = r"node 121, file globals\.yaml: cannot be written: the node did not respond"
+    with ExitStack() as silence, pytest.raises(NodeFileError, match=message):
         short_timeout_nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     monkeypatch.undo()
     path = nodes_dir / "121/root/etc/hiera/globals.yaml"
@@ -330,11 +332,13 @@ def test_unresponsive_node_is_reported_and_the_others_continue(
     lab.nodes["125"].process.pause()
     try:
         short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=SILENCE_SECONDS)
-        outcomes = list(short_timeout_nodes.read(NODE_IDS))
+        with expect_replies_only_from("121", "124", "127"):
+            outcomes = list(short_timeout_nodes.read(NODE_IDS))
         errors = [outcome for outcome in outcomes if isinstance(outcome, NodeError)]
         assert [error.node for error in errors] == ["125"]
         assert f"did not respond: no reply within {SILENCE_SECONDS} s" in errors[0].message
-        result = run_over_bus("sync", "--node", "121,125", "--mco-timeout", SILENCE_SECONDS, "--format", "json")
+        with expect_replies_only_from("121"):
+            result = run_over_bus("sync", "--node", "121,125", "--mco-timeout", SILENCE_SECONDS, "--format", "json")
         assert result.code == 3
         assert {node["node"]: len(node["problems"]) for node in result.json["nodes"]} == {"121": 0, "125": 1}
     finally:
@@ -366,7 +370,8 @@ def test_wrong_psk_finds_no_nodes(lab: Laboratory, nodes_dir: Path, cli: Command
     """U14: nodes ignore a request with the wrong key, which must not look like an empty environment."""
     config = tmp_path / "client.cfg"
     config.write_text(lab.config.read_text().replace(lab.psk, "another-key"))
-    result = cli("plan", "--env", ENVIRONMENT, "--from", "mcollective", "--mco-config", config)
+    with expect_replies_only_from():
+        result = cli("plan", "--env", ENVIRONMENT, "--from", "mcollective", "--mco-config", config)
     assert result.code == 8
     assert "no node responded on the bus within 5 s" in result.err
     assert "another-key" not in result.err
