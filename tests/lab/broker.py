@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -47,29 +46,9 @@ class Broker:
         )
 
     def stop(self) -> None:
-        """Stop the broker and epmd."""
-        self.server.stop(timeout=60)
+        """Kill the broker and stop epmd. An orderly shutdown takes seconds, and only saves data that nobody reads."""
+        self.server.kill()
         self.epmd.stop()
-
-    def run_rabbitmqctl(self, *arguments: str) -> str:
-        """Run ``rabbitmqctl`` and return its output."""
-        process = subprocess.run(
-            [
-                "setpriv",
-                f"--reuid={ACCOUNT}",
-                f"--regid={ACCOUNT}",
-                "--init-groups",
-                RABBITMQ_BIN_DIR / "rabbitmqctl",
-                *arguments,
-            ],
-            env=dict(self.server.environ),
-            capture_output=True,
-            text=True,
-            check=True,
-            timeout=60,
-            cwd="/",
-        )
-        return process.stdout
 
 
 def create_broker(directory: Path, password: str) -> Broker:
