@@ -27,6 +27,12 @@ totem {
   version: 2
   cluster_name: test
   token: 30000
+  # By default, links are pinged at a quarter of the token's timeout, and come up only after two replies.
+  interface {
+    linknumber: 0
+    knet_ping_interval: 500
+    knet_ping_timeout: 15000
+  }
 }
 system {
   sched_rr: no
