@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 from collections.abc import Iterable
 from pathlib import Path
@@ -35,8 +36,9 @@ BEFORE_MAIN = {"hiera", "setup_repositories", "fuel_pkgs", "globals", "allocate_
 BEFORE_MAIN_FROM_9_2 = {"pkg_upgrade", "prepare_symlinks"}
 
 
-def build_graph(release: str) -> Graph:
-    return build([*load_fuel_tasks(release), *PLUGIN_TASKS], ROLES)
+@functools.cache
+def build_graph(release: str, *, with_plugin: bool = True) -> Graph:
+    return build([*load_fuel_tasks(release), *(PLUGIN_TASKS if with_plugin else ())], ROLES)
 
 
 def get_task_names(instances: Iterable[Instance]) -> set[str]:
@@ -110,7 +112,7 @@ def test_only_expected_tasks_run_concurrently_with_the_pre_and_post_stages(relea
 @pytest.mark.parametrize("node", ROLES)
 def test_failed_node_stops_the_same_nodes_as_without_the_plugin(release: str, node: str) -> None:
     """F8: Fuel tolerates some failed nodes, and goes on with those that do not depend on them."""
-    without_plugin = build(load_fuel_tasks(release), ROLES)
+    without_plugin = build_graph(release, with_plugin=False)
     assert build_graph(release).find_nodes_failing_with(node) == without_plugin.find_nodes_failing_with(node)
 
 
