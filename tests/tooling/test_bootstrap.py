@@ -229,11 +229,11 @@ def make_read_only(project: Path) -> Iterator[None]:
     with ExitStack() as stack:
         if os.geteuid() == 0:
             run_mount("--bind", project, project)
-            stack.callback(subprocess.run, ["umount", project], check=True)
+            stack.callback(lambda: subprocess.run(["umount", project], check=True))
             run_mount("-o", "remount,ro,bind", project)
         else:
             subprocess.run(["chmod", "-R", "a-w", project], check=True)
-            stack.callback(subprocess.run, ["chmod", "-R", "u+w", project], check=True)
+            stack.callback(lambda: subprocess.run(["chmod", "-R", "u+w", project], check=True))
         yield
 
 
