@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import pytest
 
 from configdb_sync.cli.execution import CLEANUP_TIMEOUT_SECONDS, Watchdog
+from tests.support.processes import start_script
 
 SCRIPT = """
 import threading
@@ -35,8 +33,8 @@ def run_script(
     """Run these snippets of code under a watchdog in a new process, and return its exit code and output."""
     cleanup_seconds = CLEANUP_TIMEOUT_SECONDS if cleanup == HANG else None
     script = SCRIPT.format(body=body, on_timeout=on_timeout, cleanup=cleanup, cleanup_seconds=cleanup_seconds)
-    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False, timeout=60)
-    return process.returncode, process.stdout
+    process = start_script(script)
+    return process.wait(60), process.communicate(timeout=60)[0]
 
 
 @pytest.mark.slow

@@ -18,6 +18,12 @@ from tests.support.fork_server import PIPE_BYTES, ForkedProcess
 
 TIMEOUT_SECONDS = 120
 Process: TypeAlias = subprocess.Popen[str] | ForkedProcess
+# keystonemiddleware depends on webob, which imports the deprecated cgi module.
+WARNINGS_AS_ERRORS = """
+import warnings
+warnings.simplefilter("error")
+warnings.filterwarnings("ignore", "'cgi' is deprecated", DeprecationWarning)
+"""
 
 
 def build_environ(state: Path, **variables: str) -> dict[str, str]:
@@ -79,6 +85,11 @@ def run_in_background(
     finally:
         process.terminate()
         process.communicate(timeout=TIMEOUT_SECONDS)
+
+
+def start_script(code: str, *arguments: str) -> ForkedProcess:
+    """Start Python code in a process from the fork server, with warnings as errors."""
+    return ForkedProcess(arguments, os.environ, setup=f"{WARNINGS_AS_ERRORS}{code}\nraise SystemExit")
 
 
 def fork(action: Callable[[], object], failpoint: str | None = None) -> int:

@@ -10,25 +10,19 @@ from typing import Any
 
 import requests
 
-from tests.support.processes import Process, run_in_background
+from tests.support.processes import WARNINGS_AS_ERRORS, Process, run_in_background
 
 URL = re.compile(r"ConfigDB listens on (\S+)\n")
-# keystonemiddleware depends on webob, which imports the deprecated cgi module.
-_WARNINGS_AS_ERRORS = """
-import warnings
-warnings.simplefilter("error")
-warnings.filterwarnings("ignore", "'cgi' is deprecated", DeprecationWarning)
-"""
 
 
 @contextlib.contextmanager
 def run_configdb_server(
-    *arguments: str, environ: dict[str, str] | None = None, new_interpreter: bool = False
+    *arguments: str, environ: dict[str, str] | None = None, setup: str = "", new_interpreter: bool = False
 ) -> Iterator[tuple[str, Process]]:
     """Start the server on a free loopback port, with warnings as errors. Yield its URL and process."""
     command = ("serve", "configdb", "--listen", "127.0.0.1:0", *arguments)
     with run_in_background(
-        command, environ or os.environ, setup=_WARNINGS_AS_ERRORS, new_interpreter=new_interpreter
+        command, environ or os.environ, setup=WARNINGS_AS_ERRORS + setup, new_interpreter=new_interpreter
     ) as process:
         assert process.stdout is not None
         match = URL.fullmatch(process.stdout.readline())

@@ -41,7 +41,7 @@ def test_roles_and_projects_decide_access(keystone: peer.Keystone, tmp_path: Pat
     (tmp_path / "clouds.yaml").write_text(yaml.safe_dump({"clouds": {"public": {"auth": login}}}))
     arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
     environ = {"CONFIGDB_SYNC_SETTINGS": str(settings), "OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
-    with run_tenant_service(state, *arguments, **environ) as (endpoint, process):
+    with run_tenant_service(state, *arguments, setup=peer.SHORT_TOKEN_CACHE, **environ) as (endpoint, process):
         admin = Api(endpoint.port, keystone.issue_token())
         public = Api(read_public_port(process), keystone.issue_token("member", "member-password"))
         project_id = get_admin_project_id(keystone)

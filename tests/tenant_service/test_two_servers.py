@@ -6,8 +6,6 @@ import os
 import re
 import shutil
 import signal
-import subprocess
-import sys
 import time
 import uuid
 from collections import defaultdict
@@ -29,6 +27,7 @@ from tests.lab.certificates import create_authority
 from tests.peers import proxies
 from tests.peers.postgresql import Cluster
 from tests.support.command_line import CommandLine, Result
+from tests.support.fork_server import ForkedProcess
 from tests.support.ports import find_free_port
 from tests.support.waiting import wait_until
 
@@ -39,9 +38,7 @@ BALANCER, ONE, TWO = "10.20.0.10", "10.20.0.11", "10.20.0.12"
 CONFIGDB, ADMIN, PUBLIC = 8082, 8083, 8084
 OVERRIDES = "/environments/1/resources/globals/overrides"
 
-_RUN_WITH_HOST_NAME = (
-    "import runpy, socket; socket.gethostname = lambda: {!r}; runpy.run_module('configdb_sync', run_name='__main__')"
-)
+_BECOME_HOST = "import os, socket; os.setsid(); socket.gethostname = lambda: {!r}"
 """Only root could give a process a real host name of its own."""
 
 
@@ -52,7 +49,7 @@ class Site:
         self.directory, self._cli, self._stack = directory, cli, stack
         self.state_url, self.configdb_url = (cluster.create(f"site_{uuid.uuid4().hex}") for _ in range(2))
         self._ports: dict[str, int] = defaultdict(find_free_port)
-        self._processes: dict[str, list[subprocess.Popen[str]]] = defaultdict(list)
+        self._processes: dict[str, list[ForkedProcess]] = defaultdict(list)
         self._authority = create_authority(directory, "servers-ca")
         for host in (ONE, TWO):
             state = open_state(directory / host).path
@@ -77,21 +74,14 @@ class Site:
     def start(self, host: str, **environ: str) -> str:
         """Start both services, and return their startup log."""
         state = self.directory / host
-        command = [sys.executable, "-c", _RUN_WITH_HOST_NAME.format(host), "serve"]
         options = ["--workers=1", f"--state={state}", f"--settings={state}/settings.yaml"]
         with (state / "log").open("w") as log:
             for service in ("configdb", "tenants"):
-                process = subprocess.Popen(
-                    [*command, service, *options],
-                    stdout=subprocess.PIPE,
-                    stderr=log,
-                    text=True,
-                    env=os.environ | environ,
-                    start_new_session=True,
+                process = ForkedProcess(
+                    ["serve", service, *options], os.environ | environ, setup=_BECOME_HOST.format(host), log=log
                 )
                 self._processes[host].append(process)
         for process in self._processes[host]:
-            assert process.stdout is not None
             assert "listens on" in process.stdout.readline(), (state / "log").read_text()
         return (state / "log").read_text()
 
@@ -99,7 +89,7 @@ class Site:
         """Kill all processes of a machine, and wait until PostgreSQL has closed their connections."""
         for process in self._processes.pop(host, []):
             os.killpg(process.pid, signal.SIGKILL)
-            process.communicate()
+            process.communicate(timeout=120)
         wait_until(lambda: not self.query(f"SELECT 1 FROM pg_stat_activity WHERE application_name LIKE '% {host}'"))
 
     def copy(self, *names: str) -> None:

@@ -174,9 +174,9 @@ def encode_json(value: Any) -> bytes:
 
 
 @contextlib.contextmanager
-def run_tenant_service(state: Path, *arguments: str, **environ: str) -> Iterator[tuple[Api, Process]]:
-    """Yield the admin endpoint and the process of a running ``serve tenants``."""
-    with run_in_background((*SERVE_TENANTS, *arguments), build_environ(state, **environ)) as process:
+def run_tenant_service(state: Path, *arguments: str, setup: str = "", **environ: str) -> Iterator[tuple[Api, Process]]:
+    """Yield the admin endpoint and the process of a running ``serve tenants``, which first runs the code ``setup``."""
+    with run_in_background((*SERVE_TENANTS, *arguments), build_environ(state, **environ), setup=setup) as process:
         yield wait_for_admin_endpoint(process, state), process
 
 

@@ -140,7 +140,8 @@ def test_roles_are_enforced_and_revoked_tokens_rejected_with_real_keystone(
     # The service's credentials come from the settings file, as for any other command.
     arguments = [*peer.AUTH_OPTIONS, "--read-role", "auditor", "--state", str(tmp_path / "state")]
     arguments += ["--settings", str(keystone.write_settings(tmp_path / "settings.yaml"))]
-    with run_configdb_server(*arguments, environ=get_environ_without_credentials()) as (url, _):
+    environ = get_environ_without_credentials()
+    with run_configdb_server(*arguments, environ=environ, setup=peer.SHORT_TOKEN_CACHE) as (url, _):
         admin_headers = {"X-Auth-Token": keystone.issue_token(), "X-Configdb-Author": "someone%20else"}
         create_sample_environment(url, admin_headers)
         assert requests.put(f"{url}{NODE}/values", json={"a": 1}, headers=admin_headers, timeout=60).status_code == 204

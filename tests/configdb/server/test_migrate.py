@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -11,6 +9,7 @@ import pytest
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.errors import StateError
 from tests.peers.postgresql import Cluster
+from tests.support.processes import start_script
 
 START_SCRIPT = "import sys; from configdb_sync.configdb.server.app import create_app; create_app(sys.argv[1]).close()"
 
@@ -24,8 +23,7 @@ def test_concurrent_processes_can_migrate_an_empty_database(
         url = cluster.create("empty_for_many")
     else:
         url = f"sqlite:///{tmp_path / 'new.sqlite'}"
-    command = [sys.executable, "-W", "error", "-c", START_SCRIPT, url]
-    processes = [subprocess.Popen(command, stderr=subprocess.PIPE, text=True) for _ in range(4)]
+    processes = [start_script(START_SCRIPT, url) for _ in range(4)]
     outputs = [process.communicate(timeout=60) for process in processes]
     errors = [stderr for _, stderr in outputs]
     assert [process.returncode for process in processes] == [0] * 4, errors

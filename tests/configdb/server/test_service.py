@@ -5,8 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import socket
-import subprocess
-import sys
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -23,6 +21,7 @@ from configdb_sync.infrastructure.http.listen_address import ListenAddress, pars
 from configdb_sync.infrastructure.web.service import TransportOptions, check_exposure
 from tests.infrastructure.web.servers import create_certificate
 from tests.support.configdb_server import NODE, Api
+from tests.support.processes import start_script
 from tests.support.service import create_sample_environment, run_configdb_server
 
 
@@ -168,11 +167,7 @@ def test_server_and_embedded_processes_share_one_database_file(tmp_path: Path) -
         create_sample_environment(url)
         assert requests.put(f"{url}{NODE}/values", json={}, timeout=20).status_code == 204
         database_url = f"sqlite:///{state_dir / 'configdb.sqlite'}"
-        command = [sys.executable, "-W", "error", "-c", WRITER_SCRIPT, database_url]
-        processes = [
-            subprocess.Popen([*command, f"process{number}", NODE], stderr=subprocess.PIPE, text=True)
-            for number in range(2)
-        ]
+        processes = [start_script(WRITER_SCRIPT, database_url, f"process{number}", NODE) for number in range(2)]
 
         def put_key(number: int) -> int:
             body = [[f"http-{number}", number]]

@@ -20,7 +20,8 @@ ADMIN = {"username": "admin", "password": peer.PASSWORD, "project": "admin", "do
 def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path) -> None:
     arguments = (*peer.AUTH_OPTIONS, "--drivers", "none")
     keystone.add_user("onlooker", "member-password", "member")
-    with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (admin, _):
+    state = tmp_path / "state"
+    with run_tenant_service(state, *arguments, setup=peer.SHORT_TOKEN_CACHE, **keystone.environ) as (admin, _):
         admin_login = sign_in(admin, **ADMIN)
         assert (admin_login.status, admin_login.headers["location"]) == (303, "/status")
         page = without_token(admin).get("/status", get_cookie_header(admin_login))
@@ -38,7 +39,7 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
         assert sign_out.status == 303
         # Repeat the request so that it reaches every worker.
         assert {without_token(admin).get("/status", get_cookie_header(member_login)).status for _ in range(6)} == {303}
-        secret_key = StateDirectory(tmp_path / "state").read_mask_key()
+        secret_key = StateDirectory(state).read_mask_key()
         get_token = replace(create_keystone_sessions("unused"), secret_key=secret_key).get_session_id
         _, _, member_cookie = get_cookie_header(member_login).partition("=")
         assert not keystone.is_valid(get_token(member_cookie)), "the token must be revoked in Keystone too"
