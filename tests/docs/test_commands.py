@@ -101,10 +101,7 @@ def test_commands_on_a_page_print_the_documented_output(
                 assert_documented_output(command, cli(*shlex.split(command.text)[1:]))
 
 
-@pytest.mark.slow
-def test_readme_commands_print_the_documented_output(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """This uses the existing virtual environment. ``script/fresh`` checks that the demo can also create one."""
-    environ = processes.build_environ(tmp_path / "state", PYTHON=sys.executable)
-    monkeypatch.chdir(ROOT)
-    for command in parse_commands((ROOT / "README.md").read_text(encoding="utf-8")):
-        assert_documented_output(command, run_in_shell(command.text, environ))
+def test_readme_has_no_command_but_the_demo() -> None:
+    """The demo's tests compare its output with the README, and ``script/fresh`` runs it in a new clone."""
+    commands = parse_commands((ROOT / "README.md").read_text(encoding="utf-8"))
+    assert [command.text for command in commands] == ["script/demo"]

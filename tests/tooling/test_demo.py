@@ -20,7 +20,7 @@ import demo
 import pytest
 from rich.console import Console
 
-from tests.support import fixtures
+from tests.support import documents, fixtures
 from tests.support.command_line import CommandLine
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -191,6 +191,8 @@ def test_demo_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
     assert "`script/lab`" in process.stdout.splitlines()[-2]
+    (readme_command,) = documents.parse_commands((ROOT / "README.md").read_text(encoding="utf-8"))
+    assert documents.find_missing_line(readme_command.output, process.stdout) is None
     setup_commands = re.findall(r"^  ((?:cd|export) .*)$", process.stdout, flags=re.MULTILINE)
     script = "\n".join([*setup_commands, "configdb-sync plan --env 1 --from nodes", "configdb-sync tenant token blue"])
     plan = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
