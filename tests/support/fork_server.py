@@ -58,6 +58,7 @@ class ForkedProcess:
         self, arguments: Sequence[str], environ: Mapping[str, str], *, setup: str = "", log: IO[str] | None = None
     ) -> None:
         self.returncode: int | None = None
+        self.stderr: IO[str] | None
         self._arguments = arguments
         message = json.dumps(asdict(_Request(setup, arguments, dict(environ), str(Path.cwd())))).encode()
         self._reports, report_writer = socket.socketpair(type=socket.SOCK_SEQPACKET)
@@ -124,7 +125,7 @@ def _start_server() -> socket.socket:
     client, server = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with server:
         # Python inspects its standard output when it starts, so the server's must be a pipe like that of its forks.
-        process = subprocess.Popen([sys.executable, "-P", __file__], stdin=server, stdout=subprocess.PIPE)
+        process = subprocess.Popen([sys.executable, "-P", __file__], stdin=server.fileno(), stdout=subprocess.PIPE)
     atexit.register(process.communicate)
     atexit.register(client.shutdown, socket.SHUT_RDWR)
     return client
