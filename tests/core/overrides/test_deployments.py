@@ -549,3 +549,12 @@ def test_password_below_a_rule_does_not_return_to_a_deleted_block(cloud: Cloud, 
     cloud.env.overrides.unset(key, node=2)
     cloud.env.sync()
     assert cloud.read(2, COPIED) == {"a": 1, "b": 1}
+
+
+def test_broken_file_stays_an_error_while_its_node_is_offline(fuel: Fuel) -> None:
+    """S8: skipping a node says nothing about its files."""
+    fuel.cloud.path(1, "globals").write_text("a: [")
+    assert fuel.cloud.env.sync().exit_code != 0
+    fuel.nailgun.get_node("1")["online"] = False
+    fuel.cloud.sync()
+    assert "ERROR" in fuel.cloud.cli("status").out

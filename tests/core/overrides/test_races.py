@@ -142,6 +142,23 @@ def test_concurrent_operations_of_masters_without_a_shared_lock_both_take_effect
     assert position > 0
 
 
+@pytest.mark.parametrize("server", ["sqlite"])
+def test_rule_that_another_master_removes_while_it_is_being_rendered_does_not_remain(cloud: Cloud) -> None:
+    other_master = cloud.add_master()
+
+    def remove_rule_if_stored() -> None:
+        if other_master.env.overrides.list():
+            OPERATIONS["unset"](other_master)
+
+    for position in count():
+        if not interleave(partial(OPERATIONS["set"], cloud), remove_rule_if_stored, position, "PUT"):
+            break
+        expected_host = "changed" if cloud.env.overrides.list() else "fuel"
+        assert cloud.read_effective(1)["nova"]["host"] == expected_host, f"interrupted before request {position}"
+        remove_rule_if_stored()
+    assert position > 1
+
+
 @pytest.mark.parametrize("server", ["tuning-box"])
 def test_rule_overwritten_by_another_master_is_detected_and_written_again(cloud: Cloud) -> None:
     set_initial_rules(cloud)
