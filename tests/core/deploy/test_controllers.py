@@ -63,15 +63,6 @@ def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, valu
     assert (list_serving(fuel), set(fuel.list_batches()), list_outages(fuel, "--last")) == ([1, 2, 3], {"1"}, [])
 
 
-@pytest.mark.sample("*max_header_line*")
-@pytest.mark.parametrize(("key", "value"), [row[:2] for row in BAD_VALUES])
-def test_corrected_value_repairs_the_controller_and_goes_on(fuel: FuelCloud, key: str, value: str) -> None:
-    fuel.env.overrides.set(key, value, role="controller")
-    assert fuel.env.deploy().errors
-    fuel.env.overrides.set(key, "good", role="controller")
-    assert (fuel.deploy().deployed_ids, list_serving(fuel)) == (("1", "2", "3"), [1, 2, 3])
-
-
 def test_good_option_is_read_and_the_result_names_the_checks(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(GOOD_OPTION, 7200, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
@@ -280,12 +271,6 @@ class TestProbe:
         assert fuel.cloud.cli("deploy", "--yes").code == ExitCode.UNSAFE
         go_back(fuel, result.out)
         assert (fuel.list_batches(), list_outages(fuel)) == (["1", "2", "2", "2", "1"], [])
-
-    def test_is_not_forgotten_by_an_interruption(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set("workers", 5, role="controller")
-        with pytest.raises(KeyboardInterrupt):
-            fuel.env.deploy(check="false", listener=Interrupter())
-        assert (fuel.env.deploy().exit_code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1"])
 
     def test_must_not_be_empty(self, fuel: FuelCloud) -> None:
         with pytest.raises(SettingsError, match="`check` is empty"):

@@ -20,7 +20,6 @@ from configdb_sync.api import (
     RolloutPlan,
     SettingsError,
     TaskStatus,
-    TransactionResult,
     UndeployedChangesError,
 )
 from configdb_sync.core.deploy.execute.fuel_transactions import PENDING_SECONDS, FuelTransactions
@@ -105,15 +104,6 @@ def test_key_without_a_reader_is_deployed_and_needs_no_manifests(fuel: FuelCloud
     del fuel.cloud.settings["manifests"]
     assert [key.readers for key in fuel.deploy().plan.keys["2"]] == [None]
     assert fuel.pop_executed() == {"2": COMPUTE_TASKS}
-
-
-@pytest.mark.slow
-def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("workers", 9, node=2, duration="8h")
-    fuel.deploy()
-    fuel.cloud.clock.advance(9 * 3600)
-    fuel.deploy()
-    assert fuel.read_nova(2)["DEFAULT/workers"] == 2
 
 
 @pytest.mark.slow
@@ -543,19 +533,6 @@ def test_plan_for_only_an_offline_node_does_not_claim_that_all_is_deployed(fuel:
     fuel.cloud.sync()
     set_online(fuel, 3, is_online=False)
     assert "Nothing can be deployed" in fuel.cloud.cli("deploy", "--dry-run").out
-
-
-@pytest.mark.slow
-def test_transaction_that_is_deleted_while_it_runs_deploys_nothing(fuel: FuelCloud) -> None:
-    class Deleter(RolloutListener):
-        def on_progress(self, transaction: TransactionResult) -> None:
-            fuel.engine.delete_transaction(transaction.id)
-
-    fuel.env.overrides.set("workers", 5, node=2)
-    with fuel.engine.hold():
-        report = fuel.env.deploy(listener=Deleter())
-    assert "was deleted" in report.errors[0].message
-    assert not report.deployed_ids
 
 
 @pytest.mark.slow

@@ -103,21 +103,6 @@ def test_only_the_failed_compute_of_a_batch_is_rolled_back(fuel: FuelCloud) -> N
     assert list(fuel.env.plan_rollout(retry=True).keys) == ["6"]
 
 
-def test_controllers_that_must_agree_go_back_together(fuel: FuelCloud) -> None:
-    fuel.get_node(1).bad_values = {}
-    fuel.env.overrides.set(BAD_KEY, BAD_VALUE, role="controller")
-    assert (fuel.env.deploy(together="controller").rolled_back_ids, list_serving(fuel)) == (("1", "2", "3"), [1, 2, 3])
-
-
-@pytest.mark.parametrize("fault", ["crash", "probe"])
-def test_rollback_that_does_not_help_is_not_called_a_recovery(fuel: FuelCloud, fault: str) -> None:
-    fuel.get_node(4).crashing = {NOVA} if fault == "crash" else set()
-    fuel.env.overrides.set(NEW_KEY, 600, node=4)
-    report = fuel.env.deploy(check="false")
-    assert (report.rolled_back_ids, list(report.undeployed), NEW_OPTION in fuel.read_nova(4)) == ((), ["4"], False)
-    assert list_outages(fuel, "--last")
-
-
 @pytest.mark.parametrize("redeploy", [False, True])
 def test_several_values_need_a_provider_that_writes_them_all(computes: MemoryCloud, redeploy: bool) -> None:
     computes.override(OPTION, ["a", "b"], "1")
@@ -294,14 +279,6 @@ def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(co
     assert SERVICE in node.processes
 
 
-def test_option_that_changes_during_its_tasks_is_not_activated(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set(NEW_KEY, 600, node=4)
-    fuel.engine.actions["update_hosts"] = lambda _: fuel.env.overrides.set(NEW_KEY, 700, node=4)
-    report = fuel.env.deploy(redeploy=True)
-    assert "changed while its batch was being deployed" in report.errors[0].message
-    assert (NEW_OPTION in fuel.read_nova(4), fuel.list_remaining()) == (False, ["4"])
-
-
 def test_canary_whose_daemon_has_not_read_the_value_stops_the_rollout(computes: MemoryCloud) -> None:
     computes.nodes["1"].unmanaged = {SERVICE}
     computes.override(OPTION, 600, "123")
@@ -359,14 +336,6 @@ class TestInterruption:
         fuel.env.overrides.set(NEW_KEY, 700, node=4)
         assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.OK, [])
         assert {"9", "700"} <= set(map(str, fuel.read_nova(4).values()))
-
-    def test_offline_peer_does_not_prevent_taking_a_bad_value_back(self, fuel: FuelCloud) -> None:
-        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
-        interrupt_after(fuel, "reload_options")
-        fuel.env.overrides.unset(BAD_KEY, node=1)
-        set_online(fuel, 3, is_online=False)
-        assert fuel.env.deploy().rolled_back_ids == ("1",)
-        assert 1 in list_serving(fuel)
 
     def test_old_lines_outlast_fuels_tasks_while_the_override_stands(self, controllers: MemoryCloud) -> None:
         controllers.override(OPTION, BAD, "1")

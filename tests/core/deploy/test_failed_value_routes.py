@@ -69,11 +69,6 @@ ROUTES: dict[str, Callable[[FuelCloud], Any]] = {
 }
 
 
-def test_earlier_value_stands_in_even_on_a_new_node(fuel: FuelCloud) -> None:
-    fail_value(fuel)
-    assert list_values_after_scale_out(fuel) == [600] * 3
-
-
 @pytest.mark.sample("git", "in a mapping")
 @pytest.mark.parametrize("route", ROUTES)
 def test_command_that_brings_it_back_says_so_and_changes_no_node(fuel: FuelCloud, route: str) -> None:

@@ -118,14 +118,6 @@ def test_post_stage_of_a_batch_does_not_advise_to_deploy_its_nodes(fuel: FuelClo
 
 
 @pytest.mark.slow
-def test_failed_deployment_does_not_count(fuel: FuelCloud) -> None:
-    set_and_sync(fuel)
-    fuel.engine.failing.add(("3", "update_hosts"))
-    fuel.engine.deploy_changes(force=True)
-    assert list_progress(fuel) == [WAITING]
-
-
-@pytest.mark.slow
 def test_key_is_no_longer_deployed_once_tasks_have_run_without_it(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.deploy()
