@@ -68,6 +68,7 @@ def test_temporary_rule_wins_over_a_permanent_one_until_it_expires(cloud: Cloud)
     assert cloud.read_key("workers") == [4, 2]
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_permanent_rule_on_a_nested_key_stays_when_a_rule_on_its_parent_expires(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova", {"db_password": "temporary", "port": 5}, node=1, duration="1m")
@@ -96,6 +97,7 @@ def test_new_node_gets_its_roles_rules_in_its_first_deployment(cloud: Cloud) -> 
     assert list_states(cloud, 3) == [State.SYNCED, State.SYNCED]
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_rule_without_a_scope_is_rejected(cloud: Cloud) -> None:
     with pytest.raises(SettingsError, match="scope"):
@@ -105,6 +107,7 @@ def test_rule_without_a_scope_is_rejected(cloud: Cloud) -> None:
     assert cloud.read_overrides(None) == {}
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_rule_changes_every_file_that_a_merging_lookup_reads(cloud: Cloud) -> None:
     for source in ("globals", "astute"):
@@ -116,6 +119,7 @@ def test_rule_changes_every_file_that_a_merging_lookup_reads(cloud: Cloud) -> No
     assert cloud.read(1, "globals")["net"] == cloud.read(1, "astute")["net"] == {"ips": ["b"]}
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_first_rule_in_override_node_is_pending_then_synced(cloud: Cloud) -> None:
     (status,) = cloud.env.overrides.set("workers", 4, node=1, data_source="override/node").statuses
@@ -126,6 +130,7 @@ def test_first_rule_in_override_node_is_pending_then_synced(cloud: Cloud) -> Non
     assert cloud.read(1, "override/node") == {"workers": 4}
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_nested_key_in_override_node_is_written_with_the_rest_of_fuels_current_block(cloud: Cloud) -> None:
     cloud.rewrite(1, syslog={"server": "a", "port": 514})
@@ -143,6 +148,7 @@ def test_nested_key_in_override_node_is_written_with_the_rest_of_fuels_current_b
     assert not cloud.path(1, "override/node").exists()
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_rule_applies_again_after_a_clock_that_was_past_its_expiry_is_corrected(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1, duration="7d")

@@ -34,7 +34,7 @@ def list_open_findings(cloud: Cloud) -> list[str]:
     return [f"{item['node']} {item['data_source']} {item['kind']}" for item in environment["findings"]]
 
 
-@pytest.mark.sample("sqlite-9-watch", "tuning-box-9-sync")
+@pytest.mark.sample("sqlite-9-*")
 @pytest.mark.parametrize("command", ["sync", "watch"])
 @pytest.mark.parametrize("workers_in_fuel", [2, 9])
 def test_nailguns_data_changes_no_state_and_closes_no_finding(cloud: Cloud, command: str, workers_in_fuel: int) -> None:
@@ -51,7 +51,7 @@ def test_nailguns_data_changes_no_state_and_closes_no_finding(cloud: Cloud, comm
     assert list_states(cloud) == ["2 workers pending"]
 
 
-@pytest.mark.sample("sqlite", "tuning-box")
+@pytest.mark.sample("sqlite")
 def test_pre_stage_settles_only_the_files_that_it_handles(cloud: Cloud) -> None:
     cloud.env.overrides.set_many({"motto": "hi", "workers": 9}, node=2, new_key=True)
     assert list_states(cloud) == ["2 motto pending", "2 workers pending"]
@@ -70,7 +70,7 @@ def test_clock_does_not_decide_what_is_pending(cloud: Cloud) -> None:
     assert (status.code, status.json["environments"][0]["overridden_keys"]["pending"]) == (ExitCode.DRIFT, 1)
 
 
-@pytest.mark.sample("sqlite", "tuning-box")
+@pytest.mark.sample("sqlite")
 def test_file_can_be_both_pending_and_drifted(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 9, all_nodes=True)
     cloud.path(2).write_text(cloud.path(2).read_text().replace("port: 1", "port: 5"))
@@ -91,7 +91,7 @@ def test_override_that_fuel_has_wiped_is_pending_once_the_watch_has_seen_that(cl
     assert list_open_findings(cloud) == []
 
 
-@pytest.mark.sample("sqlite", "tuning-box")
+@pytest.mark.sample("sqlite")
 def test_removal_that_could_not_be_written_stays_pending(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: Any) -> None:
         raise NodeFileError("the disk is full")

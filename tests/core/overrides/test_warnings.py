@@ -66,6 +66,7 @@ def test_raw_override_that_hides_a_change_by_fuel_is_reported_until_it_is_update
     assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == {"nova.added"}
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"region": "one"})
@@ -89,6 +90,7 @@ def test_only_node_specific_overrides_of_a_removed_node_are_reported_as_orphaned
     assert "workers" not in str(warnings)
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Cloud) -> None:
     """U25: a rule in a shadowed data source is ineffective, but one with an exception for a single node is not."""
@@ -106,6 +108,7 @@ def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Clou
     assert [item.key for item in page_items if item.ineffective] == [("nova", "port")]
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_new_key_that_the_globals_task_reads_gives_a_warning(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"workers_max": 2})
@@ -120,6 +123,7 @@ def test_new_key_that_the_globals_task_reads_gives_a_warning(cloud: Cloud) -> No
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"workers_max"}
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_unset_warns_about_a_conflict_that_the_removed_rule_had_resolved(cloud: Cloud) -> None:
     cloud.add_node(3, "compute", "cinder")
@@ -132,6 +136,7 @@ def test_unset_warns_about_a_conflict_that_the_removed_rule_had_resolved(cloud: 
     assert [(warning.kind, node_ids) for warning, node_ids in warnings.items()] == [(WarningKind.BLOCKED, ["3"])] * 2
 
 
+@pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_stage_sync_prints_the_number_of_warnings_that_it_omits(cloud: Cloud) -> None:
     cloud.env.overrides.set_many({f"key{index}": 1 for index in range(12)}, node=1, new_key=True, duration="1m")
