@@ -49,7 +49,7 @@ def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> 
     assert fuel.cloud.cli(*deploy, "--yes").code == exit_code
 
 
-@pytest.mark.sample("nova.conf:DEFAULT/scheduler_driver*", "keystone.conf:token/provider*")
+@pytest.mark.sample("nova.conf:DEFAULT/scheduler_driver*")
 @pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
 def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, value: str, item: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")

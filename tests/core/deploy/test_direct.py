@@ -395,7 +395,7 @@ class TestInterruption:
         assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
         assert (fuel.read_nova(4)[NEW_OPTION], fuel.list_batches()) == (600, [])
 
-    @pytest.mark.sample("ensure_options", "restore_options")
+    @pytest.mark.sample("restore_options")
     @pytest.mark.parametrize("step", ["ensure_options", "reload_options", "restore_options"])
     def test_bad_value_is_still_rolled_back(self, fuel: FuelCloud, step: str) -> None:
         fuel.env.overrides.set(BAD_KEY, BAD_VALUE, role="controller")

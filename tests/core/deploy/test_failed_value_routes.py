@@ -272,6 +272,7 @@ class TestRawOverride:
         assert fuel.env.deploy().rolled_back_ids == ("2",)
         assert list_values_after_scale_out(fuel) == [600] * 3
 
+    @pytest.mark.sample("None-666", "600-700")
     @pytest.mark.parametrize("value", [BAD, 700])
     @pytest.mark.parametrize("previous", [None, 600])
     def test_is_not_uncovered_by_the_block_of_a_rule(self, fuel: FuelCloud, previous: int | None, value: int) -> None:

@@ -130,7 +130,7 @@ class History:
         return {"config": str(config), "scope": {"::fqdn": node.fqdn, **caller}, "keys": keys}
 
 
-@pytest.mark.sample("*-[0-1]")
+@pytest.mark.sample("*-0")
 @pytest.mark.parametrize("seed", range(100))
 @pytest.mark.parametrize("layout", BASE_LEVELS)
 def test_generated_cloud(
