@@ -14,6 +14,7 @@ import linters
 import peers
 
 PYTEST = (sys.executable, "-m", "pytest")
+COMPILED_TESTS = bootstrap.ROOT / "tests/__pycache__"
 
 
 def list_required_peers(pytest_arguments: Sequence[str]) -> list[str]:
@@ -32,12 +33,13 @@ def main(arguments: Sequence[str]) -> int:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     suite = "integration" if "--integration" in arguments else "default"
     pytest_arguments = [f"--suite={suite}", *(argument for argument in arguments if argument != "--integration")]
-    is_whole_suite = set(arguments) <= {"--integration", "--long"}
-    if is_whole_suite:
-        # One call of apt is faster than one for each tool.
-        peers.install(peers.TOOLS)
     running_linters = linters.start(linters.COMMANDS) if set(arguments) <= {"--long"} else []
-    peers.install(list_required_peers(pytest_arguments))
+    is_whole_suite = set(arguments) <= {"--integration", "--long"}
+    # One call of apt is faster than one for each tool.
+    peers.install(peers.TOOLS if is_whole_suite else ())
+    # The fast tests need no peers, so collecting them twice pays only if it saves every worker from compiling them.
+    if suite == "integration" or not COMPILED_TESTS.exists():
+        peers.install(list_required_peers(pytest_arguments))
     exit_code = subprocess.call([*PYTEST, "-n", "auto", "--dist", "loadfile", *pytest_arguments])
     return exit_code if linters.wait_for_all(running_linters) else exit_code or 1
 
