@@ -14,6 +14,7 @@ import contextlib
 import copy
 import functools
 import json
+import os
 import re
 import ssl
 import threading
@@ -524,12 +525,14 @@ def serve_with_login(nailgun: Nailgun, tls: tuple[Path, Path] | None = None) -> 
 def serve_in_process(nailgun: Nailgun) -> Iterator[str]:
     """Like ``serve_with_login``, but this process's commands call Nailgun directly, and already have a token.
 
-    This is for the tests that are not about the connection. HTTP and logging in take a fifth of a rollout's time.
+    This is for the tests that are not about the connection. HTTP and logging in take a fifth of a rollout's time. A
+    command with other credentials still uses HTTP. So does a forked process, which has only a copy of ``nailgun``.
     """
-    connect_over_http = connect.connect
+    connect_over_http, process_id = connect.connect, os.getpid()
 
     def connect_directly(url: str, *, policy: RetryPolicy | None, **options: Any) -> NailgunClient:
-        if url != nailgun.url:
+        has_credentials = nailgun.login.items() <= options["environ"].items()
+        if url != nailgun.url or not has_credentials or os.getpid() != process_id:
             return connect_over_http(url, policy=policy, **options)
         return NailgunClient(url, lambda _: InProcessTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy)
 
