@@ -43,10 +43,17 @@ WORKER_GROUPS = {
         "tests/fuel/nodes/test_services.py",
         "tests/tooling/test_acceptance.py",
     ),
+    "machines": (
+        "tests/core/deploy/test_rollout_machine.py",
+        "tests/core/overrides/test_deployment_machine.py",
+        "tests/core/overrides/test_machine.py",
+        "tests/core/sync/test_scale_out.py",
+    ),
 }
 """The paths that share a worker, so that the RPM is built once and the shared laboratory starts once.
 
-xdist begins with the groups that have the most tests, so this also keeps their slowest tests from running last.
+xdist begins with the groups that have the most tests, so this also keeps their slowest tests from running last. That
+is the only purpose of the group of state machines, whose files have few tests.
 """
 
 # Deadlines would measure the load of the machine rather than the code.
