@@ -33,7 +33,7 @@ from configdb_sync.fuel.nailgun import connect
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.tokens import FixedToken
-from configdb_sync.infrastructure.http.transport import InProcessTransport
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from configdb_sync.infrastructure.http.urls import strip_cache_buster
 from tests.support.fixtures import YAML_LOADER, require_data
 from tests.support.keystone import EXISTING_TOKEN, PASSWORD, PROJECT, USER, StubKeystone
@@ -521,12 +521,23 @@ def serve_with_login(nailgun: Nailgun, tls: tuple[Path, Path] | None = None) -> 
         yield url
 
 
+class _SizeLimitedTransport(InProcessTransport):
+    """Fails the test if a response is so large that the HTTP transport would reject it."""
+
+    def send(self, request: HttpRequest) -> HttpResponse:
+        response = super().send(request)
+        size = len(response.body)
+        assert size <= connect.DEFAULT_LIMITS.max_response_bytes, request.path
+        return response
+
+
 @contextlib.contextmanager
 def serve_in_process(nailgun: Nailgun) -> Iterator[str]:
     """Like ``serve_with_login``, but this process's commands call Nailgun directly, and already have a token.
 
     This is for the tests that are not about the connection. HTTP and logging in take a fifth of a rollout's time. A
     command with other credentials still uses HTTP. So does a forked process, which has only a copy of ``nailgun``.
+    A direct call never times out, so a test of timeouts needs ``serve_with_login``.
     """
     connect_over_http, process_id = connect.connect, os.getpid()
 
@@ -534,7 +545,9 @@ def serve_in_process(nailgun: Nailgun) -> Iterator[str]:
         has_credentials = nailgun.login.items() <= options["environ"].items()
         if url != nailgun.url or not has_credentials or os.getpid() != process_id:
             return connect_over_http(url, policy=policy, **options)
-        return NailgunClient(url, lambda _: InProcessTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy)
+        return NailgunClient(
+            url, lambda _: _SizeLimitedTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy
+        )
 
     with serve_with_login(nailgun) as url, mock.patch.object(connect, "connect", connect_directly):
         yield url
