@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
@@ -49,3 +50,8 @@ def test_next_command_checks_the_database_again(session: Session) -> None:
     path.unlink()
     with pytest.raises(DamagedStateError):
         session.open_database()
+
+
+def test_session_can_be_copied_while_the_database_is_open(session: Session) -> None:
+    with closing(session.open_database()):
+        assert copy.deepcopy(session).database_url == session.database_url

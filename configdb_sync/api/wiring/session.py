@@ -7,11 +7,12 @@ import getpass
 import logging
 import os
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from weakref import WeakValueDictionary
 
 from configdb_sync.api.wiring.embedded import EMBEDDED, connect_embedded
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_run_id
@@ -95,7 +96,9 @@ class Session:
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
     show_secrets: bool = False
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
-    _thread_state: threading.local = field(default_factory=threading.local, repr=False, compare=False)
+    _databases: MutableMapping[Hashable, Database] = field(
+        default_factory=WeakValueDictionary, repr=False, compare=False
+    )
 
     def for_environment(self, environment_id: int, *, offline: bool = False) -> Session:
         """Return a session that includes an environment's plugin settings.
@@ -191,12 +194,12 @@ class Session:
         connections.
         """
         # A child process must not use the connections that it has inherited.
-        key = (os.getpid(), self.database_url)
-        databases: dict[tuple[int, str], Database] = vars(self._thread_state).setdefault("databases", {})
-        if key in databases and databases[key].is_open:
-            return databases[key].share()
-        databases[key] = open_store(self.database_url)
-        return databases[key]
+        key = (os.getpid(), threading.get_ident(), self.database_url)
+        database = self._databases.get(key)
+        if database is not None and database.is_open:
+            return database.share()
+        database = self._databases[key] = open_store(self.database_url)
+        return database
 
     def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""
