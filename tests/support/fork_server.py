@@ -15,6 +15,7 @@ import gc
 import importlib
 import json
 import os
+import select
 import signal
 import socket
 import subprocess
@@ -36,6 +37,8 @@ _PRELOADED_MODULES = (
     "sqlalchemy.dialects.sqlite",
 )
 _MAX_MESSAGE_BYTES = 1 << 17
+_ORIGINAL_ENVIRON = dict(os.environ)
+"""The server starts during some test, whose variables must not configure the interpreter of all later tests."""
 PIPE_BYTES = 1 << 20
 """The output is read only when the process has ended, and a full pipe would block the process."""
 
@@ -85,7 +88,7 @@ class ForkedProcess:
 
     def communicate(self, timeout: float) -> tuple[str, str]:
         self.wait(timeout)
-        return _read_and_close(self.stdout), _read_and_close(self.stderr)
+        return self._read_and_close(self.stdout, timeout), self._read_and_close(self.stderr, timeout)
 
     def send_signal(self, number: int) -> None:
         if self.poll() is None:
@@ -97,6 +100,17 @@ class ForkedProcess:
 
     def kill(self) -> None:
         self.send_signal(signal.SIGKILL)
+
+    def _read_and_close(self, pipe: IO[str] | None, timeout: float) -> str:
+        if pipe is None or pipe.closed:
+            return ""
+        with pipe:
+            # A descendant that survives the process keeps the pipe open, and reading it would never end.
+            poller = select.poll()
+            poller.register(pipe, select.POLLHUP)
+            if not poller.poll(timeout * 1000):
+                raise subprocess.TimeoutExpired(self._arguments, timeout)
+            return pipe.read()
 
     def _read_report(self) -> int:
         report = self._reports.recv(_MAX_MESSAGE_BYTES)
@@ -110,13 +124,6 @@ def _create_pipe(writers: contextlib.ExitStack) -> tuple[IO[str], int]:
     writers.callback(os.close, writer)
     fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
     return os.fdopen(reader, encoding="utf-8"), writer
-
-
-def _read_and_close(pipe: IO[str] | None) -> str:
-    if pipe is None or pipe.closed:
-        return ""
-    with pipe:
-        return pipe.read()
 
 
 @functools.cache

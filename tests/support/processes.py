@@ -84,7 +84,10 @@ def run_in_background(
         yield process
     finally:
         process.terminate()
-        process.communicate(timeout=TIMEOUT_SECONDS)
+        try:
+            process.communicate(timeout=TIMEOUT_SECONDS)
+        finally:
+            process.kill()
 
 
 def start_script(code: str, *arguments: str) -> ForkedProcess:
