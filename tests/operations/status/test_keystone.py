@@ -27,14 +27,14 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
         page = without_token(admin).get("/status", get_cookie_header(admin_login))
         assert page.status == 200
         assert "Sign out (<bdi>admin</bdi>)" in page.body.decode()
-        # A user without the admin role can sign in, but sees no more than through the API.
-        member_login = sign_in(admin, **MEMBER)
-        assert without_token(admin).get("/status", get_cookie_header(member_login)).status == 403
         for wrong_field in ({"password": "no"}, {"username": "nobody"}, {"project": "none"}, {"domain": "none"}):
             failed_login = sign_in(admin, **{**ADMIN, **wrong_field})
             assert failed_login.status == 401
             assert "set-cookie" not in failed_login.headers
             assert peer.PASSWORD not in failed_login.body.decode()
+        # A user without the admin role can sign in, but sees no more than through the API.
+        member_login = sign_in(admin, **MEMBER)
+        assert without_token(admin).get("/status", get_cookie_header(member_login)).status == 403
         sign_out = without_token(admin).post("/status/sign-out", get_cookie_header(member_login))
         assert sign_out.status == 303
         # Repeat the request so that it reaches every worker.
