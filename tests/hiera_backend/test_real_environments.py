@@ -83,7 +83,7 @@ def assert_hiera5_matches_files(nodes: list[RealNode], directory: Path, settings
 
 @pytest.mark.needs("real-data")
 def test_hiera_3_lookups_in_the_embedded_server_match_the_files(tmp_path: Path) -> None:
-    """One environment is enough for the default suite. The integration tests cover all of them."""
+    """One environment is enough here, because the other tests cover all of them."""
     nodes = list(iter_real_nodes(16, fixtures.copy_environment(16, tmp_path / "env-16")))
     with serve_configdb(tmp_path / "configdb.sqlite") as server:
         sync_to_server(nodes, tmp_path / "state", "--configdb", server.url)

@@ -44,7 +44,10 @@ def list_environment_ids() -> list[int]:
     """Return the IDs of all environments in the data directory, for the tests that accept any cloud."""
     directory = find_data_directory()
     paths = [] if directory is None else directory.glob("clusters/env-*")
-    return sorted(int(path.name.removeprefix("env-")) for path in paths)
+    ids = [path.name.removeprefix("env-") for path in paths]
+    if invalid_ids := [text for text in ids if not text.isdecimal()]:
+        raise pytest.UsageError(f"{directory}/clusters/env-{invalid_ids[0]} must end in the environment's ID in Fuel")
+    return sorted(map(int, ids))
 
 
 def copy_environment(number: int, destination: Path) -> Path:
