@@ -358,10 +358,10 @@ def test_raw_override_under_a_failed_rule_reaches_no_node(tmp_path: Path, previo
 
 
 @pytest.mark.parametrize(
-    ("examples", "steps", "derandomize"),
-    [pytest.param(3, 7, True, id="short"), pytest.param(40, 15, False, id="long", marks=pytest.mark.long)],
+    ("examples", "derandomize"),
+    [pytest.param(3, True, id="short"), pytest.param(40, False, id="long", marks=pytest.mark.long)],
 )
 def test_change_reaches_only_started_batches_and_fails_no_deployment(
-    tmp_path: Path, examples: int, steps: int, derandomize: bool
+    tmp_path: Path, examples: int, derandomize: bool
 ) -> None:
-    run_slow_machine(lambda: RolloutMachine(tmp_path), examples=examples, steps=steps, derandomize=derandomize)
+    run_slow_machine(lambda: RolloutMachine(tmp_path), examples=examples, steps=15, derandomize=derandomize)
