@@ -107,7 +107,6 @@ def test_edit_after_a_stop_is_reported(fuel: FuelCloud, task: str, source: str) 
     assert list_edits(fuel) == {("2", source)}
 
 
-@pytest.mark.sample("main-*-9.0.1", "post-*-9.2")
 @pytest.mark.parametrize("release", ["9.0.1", "9.2"])
 @pytest.mark.parametrize(("stage", "source"), [("main", "globals"), ("post", PLUGIN)])
 def test_edit_of_a_new_file_from_a_task_is_reported_but_not_undone(fuel: FuelCloud, stage: str, source: str) -> None:
@@ -130,7 +129,6 @@ def test_edit_during_the_deployment_of_another_node_is_reported(fuel: FuelCloud)
     assert list_edits(fuel) == {("2", "astute")}
 
 
-@pytest.mark.sample("False-9.0.1", "True-9.2")
 @pytest.mark.parametrize("release", ["9.0.1", "9.2"])
 @pytest.mark.parametrize("is_stopped", [False, True])
 def test_line_that_a_task_changes_next_to_an_override_is_not_an_edit(fuel: FuelCloud, is_stopped: bool) -> None:
