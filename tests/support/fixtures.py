@@ -12,7 +12,7 @@ import yaml
 ROOT = Path(__file__).resolve().parents[2]
 DATA_VARIABLE = "CONFIGDB_SYNC_FIXTURES"
 YAML_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-"""Gives the same values as ``yaml.safe_load`` in a tenth of the time."""
+"""Gives the same values as ``yaml.safe_load``, but faster."""
 _MAX_LINK_BYTES = 200
 
 

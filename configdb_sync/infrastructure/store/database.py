@@ -64,7 +64,7 @@ Locks = tuple[sa.Select[Any], Mapping[str, Any]]
 """A reusable statement that takes PostgreSQL advisory locks, and its parameters."""
 
 cache_statement = functools.lru_cache(maxsize=128)
-"""Decorates a function that builds a frequently used statement, which takes SQLAlchemy longer than to execute it."""
+"""A decorator for functions that build frequently used statements. Building one takes longer than executing it."""
 
 
 @functools.cache
