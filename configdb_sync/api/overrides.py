@@ -265,6 +265,8 @@ class Overrides:
             new_key=new_key,
             new_node=new_node,
             change_type=change_type,
+            replace_damaged=force,
+            adopt_equal_rules=True,
         )
 
         def change(editor: OverrideEditor) -> ApplyResult:

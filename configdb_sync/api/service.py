@@ -5,39 +5,49 @@ Requests share one ConfigDB client. Each change is recorded with the HTTP caller
 
 from __future__ import annotations
 
-import logging
 import threading
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.override_access import lock_for_writing, open_editor, open_view
 from configdb_sync.api.wiring.queries import open_stored_nodes
+from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.masking import Masker, erase_digests
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
+from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
+from configdb_sync.core.overrides.file import OverridesFile
+from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file
+from configdb_sync.core.overrides.managed_rules import compute_version
 from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
-from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
-from configdb_sync.core.overrides.raw_edits import select_raw_blocks
-from configdb_sync.core.overrides.results import OverrideStatus
+from configdb_sync.core.overrides.raw_documents import RawDocuments
+from configdb_sync.core.overrides.results import ApplyResult, OverrideStatus
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState
+from configdb_sync.core.overrides.validated_changes import check_and_change
 from configdb_sync.core.queries.explanation import Explanation
+from configdb_sync.core.queries.node_values import NodeValuesPage
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
 from configdb_sync.errors import UnknownNameError
+from configdb_sync.fuel.nodes.option_facts import build_failed_inspection
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.status.parameters import LookupQuery
 
-_LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
+_UNCHECKED_OPTION_REASON = "a request does not contact the nodes, so `configdb-sync deploy` checks them"
 _MAX_MATCHES = 100_000
 """The maximum number of matches in one search, which limits memory use. A key counts once per node."""
 
@@ -162,7 +172,11 @@ class ServiceApi:
 
         Other secrets are not masked. Use ``read_masked_effective`` to mask all secrets.
         """
-        _, masked_document = self._read_plain_and_masked(address)
+        effective = self.get_client().get_effective(address.env, address.levels, address.definition)
+        # The caller is allowed to read stored secrets, so they are not loaded into this masker.
+        storage = OverrideStorage.open(self.get_client(), address.env)
+        masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
+        masked_document: Document = masker.mask_sensitive((), effective)
         return masked_document
 
     def read_masked_effective(self, address: DocumentAddress) -> Document:
@@ -201,48 +215,78 @@ class ServiceApi:
                 secrets.revisions, secrets.plugins = revisions, plugin_scan.finish()
             return secrets.values, secrets.plugins
 
-    def put_overrides(
-        self, address: DocumentAddress, overrides: Document, *, author: str, run: str, check: Callable[[Document], None]
-    ) -> None:
-        """Replace the raw overrides of a document.
+    def apply_rules(
+        self,
+        environment_id: int,
+        file: OverridesFile,
+        *,
+        author: str,
+        run: str,
+        reason: str | None,
+        force: bool,
+        dry_run: bool,
+        check: Callable[[Sequence[Rule]], None],
+    ) -> ApplyResult:
+        """Make the rules that ``file`` manages equal to its entries, as ``override apply --prune`` does (U46).
 
-        Blocks that were rendered from rules are preserved, even if ``overrides`` omits them.
+        Unlike the command, this method does not contact the nodes, and does not replace a damaged rules document. It
+        also requires ``force`` to take over an equal rule, because its owner would lose it when the tool removes it.
 
         Args:
-            check: Called before the write with the current result of ``read_effective``. It can raise an exception to
-                reject the write.
+            author, run: The HTTP caller and the request ID, for the history.
+            check: Called under the environment lock with the rules that ``file`` currently manages. It can raise an
+                exception to reject the change.
 
         Raises:
             BusyError: A sync holds the environment lock.
-            SettingsError: ``overrides`` contains a masked value, or the node no longer exists.
+            SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
         session = replace(self._limit_lock_wait(), author=author, run_id=run)
-        with open_editor(session, address.env) as editor:
-            documents = RawEditor(editor)
-            if overrides and not editor.storage.client.get_values(address.env, address.levels, address.definition):
-                # If a level belongs to no node, for example because of a typo, only allow clearing its overrides.
-                editor.inventory.resolve_levels(address.levels)
+        options = ApplyOptions(prune=True, force=force, reason=reason, check=check)
 
-            def build_raw_overrides(_: Document) -> dict[str, Json]:
-                effective, masked_document = self._read_plain_and_masked(address)
-                check(masked_document)
-                _raw_blocks, rendered_blocks = documents.read(address, OVERRIDES)
-                return select_raw_blocks(overrides, effective, masked_document, rendered=rendered_blocks)
+        def change(*, dry_run: bool) -> ApplyResult:
+            with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:
+                return apply_overrides_file(editor, file, options)
 
-            write_result = documents.write(
-                [RawEdit(address, OVERRIDES, build_raw_overrides)], build_history_only_request("tenant API PUT", None)
-            )
-        for error in write_result.errors:
-            _LOG.warning("environment %d: cannot apply the rules; the next sync will retry: %s", address.env, error)
+        skip_inspection = partial(build_failed_inspection, problem=_UNCHECKED_OPTION_REASON)
+        cache_file = session.state.get_option_cache_file(environment_id)
+        return check_and_change(change, skip_inspection, cache_file, can_inspect=False, dry_run=dry_run)
+
+    def compute_rules_version(self, rules: Iterable[Rule]) -> str:
+        """Return a digest of ``rules`` that does not reveal their values. It is the same in every server process."""
+        return compute_version(rules, self.session.clock.now(), self.session.masker.key)
+
+    def read_node_values(
+        self,
+        environment_id: int,
+        keys: Mapping[str, KeyPath],
+        *,
+        roles: Sequence[str],
+        merge: MergeStrategy | None,
+        marker: str | None,
+        limit: int,
+    ) -> NodeValuesPage:
+        """Return up to ``limit`` nodes after the node ID ``marker``, with the unmasked values of ``keys`` (U46).
+
+        Raises ``UnknownNodeError`` if no node has one of the ``roles``. See ``look_up_values`` for the other arguments.
+        """
+        session = self.environment(environment_id).session
+        reader_map = load_reader_map(session, environment_id) if keys and merge is None else None
+        with open_stored_nodes(session, environment_id, Selection(roles=tuple(roles))) as nodes:
+            return nodes.read_values(keys, merge, reader_map, marker=marker, limit=limit)
+
+    def read_nodes_revision(self, environment_id: int) -> str | None:
+        """Return a string that changes whenever the result of ``read_node_values`` changes, without reading any node.
+
+        Returns None if the environment does not exist, or if the server, such as tuning-box, does not count writes.
+        """
+        revisions = self.get_client().get_definition_revisions(environment_id)
+        if revisions is None:
+            return None
+        with closing(self.session.open_database()) as database:
+            removed_ids = RemovedNodeStore(database, environment_id).load()
+        return str((sorted(revisions.items()), sorted(removed_ids)))
 
     def _limit_lock_wait(self) -> Session:
         settings = self.session.settings
         return replace(self.session, settings=replace(settings, wait=min(settings.wait, _MAX_LOCK_WAIT_SECONDS)))
-
-    def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
-        """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""
-        effective = self.get_client().get_effective(address.env, address.levels, address.definition)
-        # The caller is allowed to read stored secrets, so they are not loaded into this masker.
-        storage = OverrideStorage.open(self.get_client(), address.env)
-        masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
-        return effective, masker.mask_sensitive((), effective)

@@ -6,7 +6,7 @@ It routes, authenticates, authorizes and meters each request.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 from http import HTTPStatus
@@ -39,10 +39,10 @@ from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.infrastructure.web.service import CURRENT_REQUEST, LoggedRequest
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_error
-from configdb_sync.tenant_service.messages import mask_free_text, respond
-from configdb_sync.tenant_service.parameters import convert_query
+from configdb_sync.tenant_service.messages import list_masked_values, mask_free_text, respond
+from configdb_sync.tenant_service.parameters import convert_query, find_repeatable_fields
 from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails
-from configdb_sync.tenant_service.routes import ROUTER
+from configdb_sync.tenant_service.routes import DATA_SOURCE_PATH, ROUTER
 from configdb_sync.tenant_service.routing import OPENAPI_PATH, VERSION_PATH, Match, Request, Route
 from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants import usage
@@ -55,6 +55,11 @@ log = logging.getLogger(__name__)
 
 ANONYMOUS_ENTRIES_PER_MINUTE = 10
 ANONYMOUS_ENTRIES_BURST = 100
+_OVERRIDE_ADVICE = (
+    "To override settings, PUT rules to /environments/<env>/rules/<name>, or PUT a raw overrides document to the"
+    " ConfigDB API"
+)
+"""The advice for clients of releases up to 0.1.4, which accepted overrides at the URL of a data source."""
 
 
 def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
@@ -151,8 +156,7 @@ class TenantsApplication:
         """Authenticate, authorize and validate a request, then call its handler."""
         route = self._select_route(match, environ["REQUEST_METHOD"])
         caller = ANONYMOUS if route.rules is None else self._authenticate(environ, route, match, target)
-        parse_parameters = pages.parse_form_query if route.is_page else parse_query
-        parameters = parse_parameters(target.query, frozenset(route.query.__struct_fields__))
+        parameters = self._parse_parameters(route, target.query)
         rule = route.select_rule(parameters, public=self.public)
         if rule is not None:
             self._authorize(caller, rule, match)
@@ -189,7 +193,18 @@ class TenantsApplication:
             raise http_error(301, error.message, ("Location", location)) from None
         if route.is_public and match.tenant is not None and not may_read_secrets:
             mask_free_text(response)
+        if route.may_mask:
+            list_masked_values(response)
         return response
+
+    def _parse_parameters(self, route: Route, query: str | None) -> Mapping[str, str | list[str]]:
+        """Decode a query string. Raises ``HTTPError`` 400."""
+        names = frozenset(route.query.__struct_fields__)
+        if route.is_page:
+            return pages.parse_form_query(query, names)
+        if query and route.has_form_query:
+            query = query.replace("+", "%20")
+        return parse_query(query, names, find_repeatable_fields(route.query))
 
     def _select_route(self, match: Match, method: str) -> Route:
         """Return this endpoint's route for a method. Raises ``HTTPError`` 404 or 405."""
@@ -210,6 +225,8 @@ class TenantsApplication:
             error = build_method_error(method, routes)
             if self.public:
                 raise http_error(405, f"{error.message}; tenants are read-only, so ask an operator", *error.headers)
+            if (method, match.template) == ("PUT", DATA_SOURCE_PATH):
+                raise http_error(405, f"{error.message}. {_OVERRIDE_ADVICE}", *error.headers)
             raise error
         return routes[method]
 

@@ -10,6 +10,7 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.infrastructure.web.access import Caller
+from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.requests import Environ
 from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.history import StatusHistory
@@ -65,6 +66,12 @@ class ServiceContext:
     history: StatusHistory | None = None
     sign_in: SignInFlow | None = None
     clock: Clock = field(default_factory=SystemClock)
+
+    def require_documents(self) -> ServiceApi:
+        """Return ``documents``. Raises ``HTTPError`` 404 if the service has no ConfigDB."""
+        if self.documents is None:
+            raise http_error(404, "this service is not connected to ConfigDB")
+        return self.documents
 
     def wake_worker(self) -> None:
         """Wake the outbox worker, which applies pending tenant changes to ConfigDB."""

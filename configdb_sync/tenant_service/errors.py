@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import NamedTuple
 
 from configdb_sync import errors
+from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.core.inventory.nodes import UnknownNodeError
+from configdb_sync.core.overrides.file_edit import TakeoverError
 from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.core.overrides.validation import RuleConflictError
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.tenants import errors as tenant_errors
@@ -32,6 +37,7 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     # Operators are redirected instead. Other callers must not learn of the new owner.
     tenant_errors.ResourceMovedError: _Translation(404, NOT_FOUND_MESSAGE),
     tenant_errors.TenantDeletedError: _Translation(410),
+    tenant_errors.OwnerDeletedError: _Translation(409),
     tenant_errors.TenantExistsError: _Translation(409),
     tenant_errors.TenantNotDeletedError: _Translation(409),
     tenant_errors.TenantNotUpdatableError: _Translation(409),
@@ -71,3 +77,17 @@ def translate_error(error: errors.ConfigDBSyncError) -> HTTPError:
     translated_error = http_error(status, message or error.message, *headers)
     translated_error.__cause__ = error
     return translated_error
+
+
+@contextmanager
+def explain_invalid_input(environment_id: int) -> Iterator[None]:
+    """Convert an error about the keys, nodes or rules in a request to ``HTTPError`` 400 or 409.
+
+    Unlike ``translate_error``, this keeps the hint. The hints of these errors name the fields of the request, or
+    suggest a similar key (U46).
+    """
+    try:
+        yield
+    except errors.SettingsError as error:
+        status = 409 if isinstance(error, TakeoverError | RuleConflictError) else 400
+        raise http_error(status, shorten_message(add_environment(str(error), environment_id))) from error

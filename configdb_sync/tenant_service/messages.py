@@ -11,12 +11,13 @@ from werkzeug.datastructures import MIMEAccept
 from werkzeug.http import parse_accept_header
 
 from configdb_sync.basics.common import jsonvalues
-from configdb_sync.basics.common.masking import Masker, erase_digests
+from configdb_sync.basics.common.masking import Masker, erase_digests, iter_mask_pointers
 from configdb_sync.infrastructure.web import requests
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines, encode_json_body
 from configdb_sync.tenant_service.routing import Request
 
+MASKED_FIELD = "masked"
 MAX_UNEXPECTED_BODY_BYTES = 1024 * 1024
 """The maximum number of bytes to read when a client sends a body to a route that does not accept a body."""
 
@@ -79,6 +80,19 @@ def mask_free_text(response: ApiResponse) -> None:
     response.data = encode_json_body(body)
 
 
+def list_masked_values(response: ApiResponse) -> None:
+    """Add the ``masked`` field to a JSON response that contains masked values (U47).
+
+    The field lists their locations as JSON Pointers (RFC 6901). It is derived from the finished body, so that no route
+    can omit it.
+    """
+    if response.mimetype != "application/json" or b"<masked " not in response.data:
+        return
+    body = jsonvalues.loads(response.data)
+    if pointers := list(iter_mask_pointers(body)):
+        response.data = encode_json_body({**body, MASKED_FIELD: pointers})
+
+
 def respond(body: msgspec.Struct, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
     """Return a JSON response."""
     return ApiResponse(status, encode_body(body), headers)
@@ -110,3 +124,11 @@ def respond_conditionally(
     if request.environ["REQUEST_METHOD"] == "HEAD":
         return ApiResponse(204, headers=headers)
     return ApiResponse(200 if is_fresh else 203, build_body(), headers, content_type)
+
+
+def respond_with_etag(
+    request: Request[Any], etag: str, build_body: Callable[[], bytes], *, is_fresh: bool = True
+) -> ApiResponse:
+    """Like ``respond_conditionally``, for a response whose only metadata is its ETag."""
+    headers = (("ETag", f'"{etag}"'), ("Cache-Control", "no-cache"))
+    return respond_conditionally(request, etag, headers, build_body, is_fresh=is_fresh)

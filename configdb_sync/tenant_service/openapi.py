@@ -17,6 +17,7 @@ from msgspec import Meta
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
+from configdb_sync.tenant_service.messages import MASKED_FIELD
 from configdb_sync.tenant_service.representations import ErrorBody
 from configdb_sync.tenant_service.routing import ENVIRONMENT_PATTERN, Request, Route, Router
 from configdb_sync.tenants.parameters import TENANT_ID_RULES, Query, TenantId
@@ -24,6 +25,7 @@ from configdb_sync.tenants.parameters import TENANT_ID_RULES, Query, TenantId
 JsonObject = dict[str, Any]
 
 _REFERENCE = "#/components/schemas/{name}"
+_SEGMENTS_PATTERN = r"^[^/\u0000]+(/[^/\u0000]+)*$"
 _PATH_VARIABLES: dict[str, Any] = {
     "tenantId": TenantId,
     "environment": Annotated[str, Meta(pattern=f"^({ENVIRONMENT_PATTERN})$")],
@@ -31,12 +33,18 @@ _PATH_VARIABLES: dict[str, Any] = {
         str,
         Meta(
             max_length=MAX_NAME_LENGTH,
-            pattern=r"^[^/\u0000]+(/[^/\u0000]+)*$",
+            pattern=_SEGMENTS_PATTERN,
             description="Do not percent-encode slashes in the name.",
         ),
     ],
     "run": str,
     "node": str,
+    "name": Annotated[str, Meta(pattern=_SEGMENTS_PATTERN, description="The name of the rule set.")],
+}
+_MASKED_SCHEMA = {
+    "type": "array",
+    "items": {"type": "string"},
+    "description": "The JSON Pointers of the masked values in this response. Omitted if nothing is masked.",
 }
 _ETAG = '(W/)?"[!#-~]*"'
 _ETagList = Literal["*"] | Annotated[str, Meta(pattern=f"^{_ETAG}( *, *{_ETAG})*$")]
@@ -95,6 +103,12 @@ class _Schemas:
         """Return the JSON schema of a type."""
         schemas = [self._schemas[self._types.index(member)] for member in _list_union_members(annotation)]
         return schemas[0] if len(schemas) == 1 else {"anyOf": schemas}
+
+    def add_masked_field(self, annotation: Any) -> None:
+        """Declare the ``masked`` field, which ``list_masked_values`` adds to the responses of this type."""
+        for member in _list_union_members(annotation):
+            name = self.get(member)["$ref"].removeprefix(_REFERENCE.format(name=""))
+            self.components[name]["properties"][MASKED_FIELD] = _MASKED_SCHEMA
 
     def add_partial_schema(self, annotation: Any) -> JsonObject:
         """Return a schema that accepts both a full response and a response filtered by the ``fields`` parameter.
@@ -161,6 +175,8 @@ def _list_error_statuses(route: Route, *, public: bool) -> set[int]:
 def _build_success_response(route: Route, status: int, schemas: _Schemas) -> JsonObject:
     content = {}
     if (annotation := route.responses[status]) is not None:
+        if route.may_mask:
+            schemas.add_masked_field(annotation)
         has_fields = "fields" in route.query.__struct_fields__
         schema = schemas.add_partial_schema(annotation) if has_fields else schemas.get(annotation)
         content["application/json"] = {"schema": schema}

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from functools import cache
-from typing import Annotated, Literal, TypeVar
+from typing import Annotated, Any, Literal, TypeVar
 
 import msgspec
 from msgspec import Meta
@@ -17,7 +17,6 @@ from msgspec import Meta
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.tenants.parameters import (
-    Level,
     Limit,
     NumberMarker,
     PageQuery,
@@ -48,10 +47,18 @@ class TenantListQuery(PageQuery, frozen=True, kw_only=True):
     recoverable: Literal["true", "false"] = "false"
 
 
-class LevelQuery(Query, frozen=True, kw_only=True):
-    """The query parameter that selects the level at which overrides are replaced."""
+class PutRulesQuery(Query, frozen=True, kw_only=True):
+    """Query parameters for replacing a rule set. ``force`` takes over the rules of other owners."""
 
-    level: Level
+    dry_run: bool = False
+    force: bool = False
+
+
+class DeleteRulesQuery(Query, frozen=True, kw_only=True):
+    """Query parameters for deleting a rule set. ``reason`` is recorded in the history."""
+
+    dry_run: bool = False
+    reason: Text | None = None
 
 
 class MoveQuery(Query, frozen=True, kw_only=True):
@@ -77,22 +84,33 @@ class SignInQuery(Query, frozen=True, kw_only=True):
 QueryT = TypeVar("QueryT", bound=Query)
 _INTEGER = re.compile("[0-9]{1,1000}")
 _INTEGER_TYPES = (Limit | None, NumberMarker | None)
+_BOOLEANS = {"true": True, "false": False, "True": True, "False": False}
+"""The spellings of a boolean parameter. Python's HTTP libraries capitalize it."""
 
 
-def convert_query(parameters: Mapping[str, str], query_type: type[QueryT]) -> QueryT:
+def convert_query(parameters: Mapping[str, Any], query_type: type[QueryT]) -> QueryT:
     """Validate and convert decoded query parameters. Raises ``HTTPError`` 400."""
     # msgspec's lax mode would also convert the text "null", which is a valid status and a valid tenant ID, to None.
-    integer_names = _find_integer_fields(query_type)
-    values = {
-        name: int(value) if name in integer_names and _INTEGER.fullmatch(value) else value
-        for name, value in parameters.items()
-    }
+    types_by_name = _get_field_types(query_type)
+    values = {name: _convert_text(value, types_by_name[name]) for name, value in parameters.items()}
     try:
         return msgspec.convert(values, query_type)
     except msgspec.ValidationError as error:
         raise http_error(400, f"invalid query: {str(error)[:200]}") from None
 
 
+def _convert_text(value: Any, field_type: Any) -> Any:
+    if field_type is bool:
+        return _BOOLEANS.get(value, value)
+    return int(value) if field_type in _INTEGER_TYPES and _INTEGER.fullmatch(value) else value
+
+
 @cache
-def _find_integer_fields(query_type: type[Query]) -> set[str]:
-    return {field.name for field in msgspec.structs.fields(query_type) if field.type in _INTEGER_TYPES}
+def find_repeatable_fields(query_type: type[Query]) -> set[str]:
+    """Return the names of the parameters that hold a list."""
+    return {field.name for field in msgspec.structs.fields(query_type) if isinstance(field.default, tuple)}
+
+
+@cache
+def _get_field_types(query_type: type[Query]) -> dict[str, Any]:
+    return {field.name: field.type for field in msgspec.structs.fields(query_type)}

@@ -13,12 +13,14 @@ from configdb_sync.operations.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
-from configdb_sync.tenant_service import data_sources, handlers, move_xml, openapi, wadl
+from configdb_sync.tenant_service import data_sources, handlers, move_xml, nodes, openapi, rule_sets, wadl
 from configdb_sync.tenant_service import representations as bodies
+from configdb_sync.tenant_service import rule_representations as rule_bodies
 from configdb_sync.tenant_service.parameters import (
-    LevelQuery,
+    DeleteRulesQuery,
     LookupFormQuery,
     MoveQuery,
+    PutRulesQuery,
     ResourcePageQuery,
     SignInQuery,
     TenantListQuery,
@@ -39,14 +41,17 @@ from configdb_sync.tenants.representations import DataSourceView
 
 _TENANT = VERSION_PATH + "/{tenantId}"
 _ENVIRONMENT = _TENANT + "/environments/{environment}"
-_DATA_SOURCE = _ENVIRONMENT + "/resources/{dataSource}"
+DATA_SOURCE_PATH = _ENVIRONMENT + "/resources/{dataSource}"
 _ANY_ENVIRONMENT = "/environments/{environment}"
+_RULE_SET = _ANY_ENVIRONMENT + "/rules/{name}"
 
 _LIST_TENANTS = PolicyRules("admin:list_tenants")
 _READ = PolicyRules("admin:get", "public:get")
 _READ_VALUES = PolicyRules("admin:get_values", "public:get_values")
 _READ_STATUS = PolicyRules("admin:get_status")
 _READ_STATUS_VALUES = PolicyRules("admin:get_values")
+_READ_RULES = PolicyRules("admin:get_rules")
+_CHANGE_RULES = PolicyRules("admin:override")
 _READ_AUDIT = PolicyRules("admin:audit")
 
 _TENANT_ERRORS = (404, 410)
@@ -188,7 +193,7 @@ ROUTES = (
     ),
     Route(
         "GET",
-        _DATA_SOURCE,
+        DATA_SOURCE_PATH,
         data_sources.show_data_source,
         _READ,
         DataSourceQuery,
@@ -200,25 +205,51 @@ ROUTES = (
         errors=_RESOURCE_ERRORS,
         is_conditional=True,
     ),
-    Route(
-        "PUT",
-        _DATA_SOURCE,
-        data_sources.put_overrides,
-        PolicyRules("admin:override"),
-        LevelQuery,
-        body=openapi.JsonObject,
-        requires_body=True,
-        responses={204: None},
-        errors=(*_RESOURCE_ERRORS, 409),
-        is_conditional=True,
-    ),
     *_build_move_routes(_TENANT, _TENANT_ERRORS),
     *_build_move_routes(_ENVIRONMENT, _RESOURCE_ERRORS),
-    *_build_move_routes(_DATA_SOURCE, _RESOURCE_ERRORS),
+    *_build_move_routes(DATA_SOURCE_PATH, _RESOURCE_ERRORS),
     # The audit trail
     *(
         Route("GET", path, handlers.list_audit_entries, _READ_AUDIT, NumberedPageQuery, {200: bodies.AuditPage})
         for path in ("/audit", _TENANT + "/audit")
+    ),
+    # Routes for other tools
+    Route(
+        "GET",
+        _ANY_ENVIRONMENT + "/nodes",
+        nodes.list_node_values,
+        PolicyRules("admin:get_nodes"),
+        nodes.NodeValuesQuery,
+        responses={200: nodes.NodeValuesView},
+        errors=(404,),
+        is_conditional=True,
+        has_form_query=True,
+        has_real_values=True,
+    ),
+    _build_status_route("/rules", rule_sets.list_rule_sets, Query, {200: rule_bodies.RuleSetList}, _READ_RULES),
+    _build_status_route("/rules/{name}", rule_sets.show_rule_set, Query, {200: rule_bodies.RuleSetView}, _READ_RULES),
+    Route(
+        "PUT",
+        _RULE_SET,
+        rule_sets.put_rule_set,
+        _CHANGE_RULES,
+        PutRulesQuery,
+        body=rule_bodies.RuleSetBody,
+        requires_body=True,
+        responses={200: rule_bodies.RuleSetChange},
+        errors=(404, 409),
+        is_conditional=True,
+    ),
+    Route(
+        "DELETE",
+        _RULE_SET,
+        rule_sets.delete_rule_set,
+        _CHANGE_RULES,
+        DeleteRulesQuery,
+        responses={200: rule_bodies.RuleSetChange},
+        errors=(404, 409),
+        is_conditional=True,
+        has_form_query=True,
     ),
     # Status as JSON
     Route(

@@ -42,8 +42,8 @@ class PolicyRules:
 class Route:
     """An HTTP method and URL, with the metadata needed for dispatch, authorization and API documentation.
 
-    ``path`` is an OpenAPI template with the variables ``tenantId``, ``environment``, ``dataSource``, ``run`` and
-    ``node``. A GET route also serves HEAD.
+    ``path`` is an OpenAPI template with the variables ``tenantId``, ``environment``, ``dataSource``, ``run``,
+    ``node`` and ``name``. A GET route also serves HEAD.
     """
 
     method: str
@@ -67,6 +67,15 @@ class Route:
     """Whether the route supports If-Match and If-None-Match. A conditional GET route responds to HEAD with 204."""
     is_page: bool = False
     """Whether the route serves an HTML page. Pages use cookie sessions, and are omitted from OpenAPI and WADL."""
+    has_form_query: bool = False
+    """Whether a plus in the query is a space, as most clients encode it. Elsewhere, it may be part of a tenant ID."""
+    has_real_values: bool = False
+    """Whether the route never masks a value. A string that looks like a placeholder is then a real value."""
+
+    @property
+    def may_mask(self) -> bool:
+        """Whether the route's JSON responses can contain masked values."""
+        return self.rules is not None and not self.has_real_values and any(self.responses.values())
 
     @property
     def is_public(self) -> bool:
@@ -99,6 +108,7 @@ class Match:
     data_source: str | None = None
     run: str | None = None
     node: str | None = None
+    rule_set: str | None = None
 
     @property
     def resource(self) -> ResourcePath | None:
@@ -116,6 +126,7 @@ class Match:
             dataSource=self.data_source,
             run=self.run,
             node=self.node,
+            name=self.rule_set,
         )
         return quote_path(path) if query is None else f"{quote_path(path)}?{query}"
 
@@ -129,7 +140,7 @@ class _EnvironmentConverter(BaseConverter):
         return int(value)
 
 
-class _DataSourceConverter(BaseConverter):
+class _SegmentsConverter(BaseConverter):
     """Matches several segments. Unlike Werkzeug's ``path``, it accepts line breaks and rejects empty segments."""
 
     regex = "[^/]+(?:/[^/]+)*?"
@@ -148,7 +159,7 @@ class Router:
         # Match on the path only, so that a request with an unsupported method is still attributed to its tenant.
         self._adapter = Map(
             [Rule(_to_werkzeug_rule(template), endpoint=template) for template in self._routes_by_template],
-            converters={"environment": _EnvironmentConverter, "data_source": _DataSourceConverter},
+            converters={"environment": _EnvironmentConverter, "segments": _SegmentsConverter},
             merge_slashes=False,
         ).bind("")
 
@@ -175,9 +186,10 @@ def _to_werkzeug_rule(template: str) -> str:
     return template.format(
         tenantId="<tenant>",
         environment="<environment:environment>",
-        dataSource="<data_source:data_source>",
+        dataSource="<segments:data_source>",
         run="<run>",
         node="<node>",
+        name="<segments:rule_set>",
     )
 
 
@@ -228,3 +240,9 @@ class Request(Generic[QueryT]):
         """The node ID in the URL."""
         assert self.match.node is not None
         return self.match.node
+
+    @property
+    def rule_set(self) -> str:
+        """The name of the rule set in the URL."""
+        assert self.match.rule_set is not None
+        return self.match.rule_set

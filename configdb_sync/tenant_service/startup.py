@@ -50,6 +50,7 @@ class TenantServiceOptions(ServiceOptions):
     admin: str = "127.0.0.1:8083"
     public: str | None = None
     admin_role: str = "admin"
+    read_role: str | None = None
     tenant_tokens: bool = False
     public_cloud: str | None = None
     retention: float = DEFAULT_RETENTION_DAYS
@@ -122,7 +123,7 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
     )
 
     def create_policy() -> Policy:
-        return Policy(session.clock, build_default_rules(options.admin_role), options.policy_file)
+        return Policy(session.clock, build_default_rules(options.admin_role, options.read_role), options.policy_file)
 
     def create_driver_chain(
         registry: Registry, client: LazyClient, on_failure: Callable[[str], None]

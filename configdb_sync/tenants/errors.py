@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from configdb_sync.errors import BusyError, SettingsError, StateError
+from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, StateError
 
 
 class TenantError(SettingsError):
@@ -40,6 +40,10 @@ class ResourceMovedError(TenantError):
 
 class TenantDeletedError(TenantError):
     """The tenant is marked for deletion (T5)."""
+
+
+class OwnerDeletedError(ConfigDBSyncError):
+    """A data source must not be written, because its owner is marked for deletion."""
 
 
 class TenantExistsError(TenantError):

@@ -15,10 +15,9 @@ import sqlalchemy as sa
 from cachetools import TTLCache
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership, paths
-from configdb_sync.tenants.errors import InvalidNameError
+from configdb_sync.tenants.errors import InvalidNameError, OwnerDeletedError
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import RegistryTransaction, build_change_info
 from configdb_sync.tenants.status import describe_running_sync
@@ -78,7 +77,7 @@ class TaskOwners:
         deleted_tenant_ids, owner_by_source = cache_entry
         owner = owner_by_source.get(data_source, home)
         if owner in deleted_tenant_ids:
-            raise ConfigDBSyncError(
+            raise OwnerDeletedError(
                 f"{DELETED_OWNER_PREFIX} {owner!r}, is marked for deletion",
                 hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to resume syncing",
             )

@@ -64,8 +64,11 @@ def populate_state(directory: Path) -> Path:
     cli = CommandLine(directory / "state")
     for tenant, environment in list(ENVIRONMENTS.items())[:2]:
         nodes = create_node_trees(directory / tenant, "2", env=environment)
-        override = ("--node", "2", "--data-source", "globals", "--new-key", f"motto=CANARY-{tenant}")
-        for arguments in (("sync", "--from", nodes, "--tenant", tenant), ("override", "set", *override)):
+        entry = {"key": "motto", "value": f"CANARY-{tenant}", "node": 2, "data_source": "globals", "new_key": True}
+        (file := directory / "overrides.yaml").write_text(
+            json.dumps({"version": 1, "name": "tool", "overrides": [entry]})
+        )
+        for arguments in (("sync", "--from", nodes, "--tenant", tenant), ("override", "apply", file)):
             result = cli(*arguments, "--env", environment)
             assert result.code == 0, result.out + result.err
     return cli.state
@@ -229,28 +232,37 @@ def _iter_tenant_probes(services: Services, operator: Credential) -> Iterator[Pr
         run = reply.json["runs"][0]["id"] if reply.status == 200 else "req-1"
         for route in tenant_routes.ROUTES:
             fields = route.query.__struct_fields__
-            path = route.path.format(tenantId=tenant, environment=environment, dataSource="globals", run=run, node="2")
+            path = route.path.format(
+                tenantId=tenant, environment=environment, dataSource="globals", run=run, node="2", name="tool"
+            )
             queries = [""]
             if "dest" in fields:
                 queries = ["?dest=blue" if tenant == "scarlet" else "?dest=scarlet"]
             elif "value" in fields:
                 queries = ["?text=motto"]
+            elif "role" in fields:
+                queries = ["?key=motto"]
             elif "merge" in fields:
                 queries = ["?node=2&key=motto"]
             elif "show" in fields:
                 queries += ["?level=nodes=2", "?level=nodes=2&show=history"]
-            elif "level" in fields and route.method == "GET":
-                queries += ["?level=nodes=2"]
             elif "level" in fields:
-                queries = ["?level=nodes=2"]
-            body = {"metadata": {"new": "new"}} if route.method == "PUT" else None
+                queries += ["?level=nodes=2"]
+            body: object = None
+            if route.method == "PUT":
+                body = {"overrides": []} if "/rules/" in path else {"metadata": {"new": "new"}}
             for method in (route.method, "HEAD") if route.method == "GET" else (route.method,):
                 for index, query in enumerate(queries):
                     yield Probe(method, path + query, body, tenant, (route.path, method, index))
 
 
 def _may_use_admin_endpoint(kind: str, probe: Probe) -> bool:
-    return probe.url in _OPEN_URLS | _SIGN_IN_URLS or kind == "operator" or (kind, probe.url) == ("monitor", "/metrics")
+    return probe.url in _OPEN_URLS | _SIGN_IN_URLS or {
+        "operator": True,
+        "reader": probe.is_read and re.match(r"/environments/\d+/(nodes\?|rules)", probe.url) is not None,
+        "monitor": probe.url == "/metrics",
+        "node": probe.url.startswith("/environments/1/nodes?"),
+    }.get(kind, False)
 
 
 def _may_use_public_endpoint(kind: str, probe: Probe) -> bool:

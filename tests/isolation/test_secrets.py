@@ -109,8 +109,8 @@ def test_plugin_settings_are_masked_only_for_tenants(services: Services) -> None
 
 def test_masked_plugin_settings_cannot_be_written_back(services: Services) -> None:
     store(services, "2", "astute", array=PLUGIN)
-    overrides = {"array": read(services).json["effective"]["array"]}
-    reply = send(services.admin, "PUT", NODE_URL, OPERATOR, overrides)
+    entry = {"key": "array", "value": read(services).json["effective"]["array"], "node": 2}
+    reply = send(services.admin, "PUT", "/environments/1/rules/tool", OPERATOR, {"overrides": [entry]})
     assert (reply.status, b"placeholder" in reply.body) == (400, True)
 
 
@@ -118,7 +118,8 @@ def test_masked_plugin_settings_cannot_be_written_back(services: Services) -> No
 def test_override_of_the_metadata_does_not_unmask_a_plugin(services: Services, level: str) -> None:
     store(services, "2", "astute", array=PLUGIN)
     url, overrides = f"{ASTUTE}?level={level}", {"array": {"metadata": {"class": "other"}, "api": "word"}}
-    assert send(services.admin, "PUT", url, OPERATOR, overrides).status == 204
+    document_url = f"/environments/1/{level.replace('=', '/')}/resources/astute/overrides".replace("//", "/")
+    assert send(services.configdb, "PUT", document_url, OPERATOR, overrides).status == 204
     assert read(services, url).json["effective"]["array"]["api"] == MASK
 
 

@@ -90,11 +90,12 @@ def test_runs_are_paged_by_number() -> None:
     assert get_parameters("/environments/{environment}/runs", "get")["marker"]["schema"]["type"] == "integer"
 
 
-def test_writing_overrides_requires_level_and_body() -> None:
-    path = "/v1.0/{tenantId}/environments/{environment}/resources/{dataSource}"
-    assert get_parameters(path, "put")["level"]["required"]
-    assert not get_parameters(path, "get")["level"]["required"]
+def test_routes_for_tools_declare_their_lists_flags_and_body() -> None:
+    """U46."""
+    path = "/environments/{environment}/rules/{name}"
+    assert get_parameters(path, "put")["dry_run"]["schema"]["type"] == "boolean"
     assert OPENAPI["paths"][path]["put"]["requestBody"]["required"]
+    assert get_parameters("/environments/{environment}/nodes", "get")["key"]["schema"]["type"] == "array"
 
 
 @pytest.mark.parametrize(

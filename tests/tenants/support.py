@@ -52,7 +52,14 @@ VALID_TENANT_IDS = [
     "\x01",
     "action",
 ]
-EXAMPLE_VARIABLES = {"tenantId": "t", "environment": "1", "dataSource": "plugins/x", "run": "req-1", "node": "2"}
+EXAMPLE_VARIABLES = {
+    "tenantId": "t",
+    "environment": "1",
+    "dataSource": "plugins/x",
+    "run": "req-1",
+    "node": "2",
+    "name": "tool",
+}
 _TIMES = itertools.count(10**15)
 
 

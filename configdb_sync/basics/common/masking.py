@@ -63,6 +63,20 @@ def contains_mask(value: Json) -> bool:
     return isinstance(value, str) and _PLACEHOLDER.search(value) is not None
 
 
+def iter_mask_pointers(value: Json, pointer: str = "") -> Iterator[str]:
+    """Yield the JSON Pointer (RFC 6901) of each string or mapping entry that contains a placeholder.
+
+    >>> list(iter_mask_pointers({"users": [{"name": "ops", "a/b": "<masked 7d9b95a8>"}]}))
+    ['/users/0/a~1b']
+    """
+    if isinstance(value, dict | list):
+        for key, child in _iter_children(value):
+            child_pointer = f"{pointer}/{key.replace('~', '~0').replace('/', '~1')}"
+            yield from [child_pointer] if contains_mask(key) else iter_mask_pointers(child, child_pointer)
+    elif contains_mask(value):
+        yield pointer
+
+
 def erase_digests(value: Json) -> Json:
     """Replace the placeholders in a masked value with placeholders that do not depend on the secrets (T17).
 

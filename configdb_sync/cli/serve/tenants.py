@@ -27,6 +27,7 @@ _option = functools.partial(field_option, TenantServiceOptions)
 @_option("--public", "HOST:PORT", "Address of the public endpoint, where users can read their own tenant's data.")
 @shared_options
 @_option("--admin-role", "ROLE", "With --auth keystone, the role that grants operator access.")
+@_option("--read-role", "ROLE", "With --auth keystone, a role that may read the nodes' values and the rules.")
 @click.option(
     "--tenant-tokens",
     is_flag=True,

@@ -123,6 +123,8 @@ class OverridesFile:
         is_openstack_config: Whether the file is in the ``fuel openstack-config`` format. That format has no scopes, so
             the caller must supply them.
         left_out: The keys in an openstack-config file that were skipped because they are not service options.
+        is_local: Whether the entries were written by a user of this machine. Other entries must not refer to the
+            machine's files and variables (U46).
     """
 
     content: FileContent = field(repr=False)
@@ -130,6 +132,7 @@ class OverridesFile:
     spellings: Mapping[int, Json] = field(repr=False)
     is_openstack_config: bool = False
     left_out: tuple[KeyPath, ...] = ()
+    is_local: bool = False
 
     def check_environment(self, environment_id: int) -> None:
         """Raise ``SettingsError`` if the file is for another environment."""
@@ -164,13 +167,25 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
         except InvalidYamlError as error:
             raise InvalidFileError(f"the overrides file has invalid YAML at {error}", hint=error.hint) from None
         except (ValueError, msgspec.ValidationError) as error:
-            raise _build_structure_error(error) from None
+            reason, advice = _describe_structure_error(error)
+            hint = f"{advice}; {InvalidFileError.hint}"
+            raise InvalidFileError(f"the overrides file is invalid: {reason}", hint=hint) from None
         check_name(content.name)
-    return OverridesFile(content, path, dict(_iter_values_as_written(text)))
+    return OverridesFile(content, path, dict(_iter_values_as_written(text)), is_local=True)
 
 
-def _build_structure_error(error: Exception) -> InvalidFileError:
-    """Return the error for a file that has an invalid field. Entries are numbered from 1, as in other errors."""
+def convert_document(document: Json) -> OverridesFile:
+    """Convert JSON from another machine to an overrides file. Raises ``InvalidFileError``, as ``parse_file`` does."""
+    try:
+        content = msgspec.convert(document, FileContent)
+    except (ValueError, msgspec.ValidationError) as error:
+        raise InvalidFileError(*_describe_structure_error(error)) from None
+    check_name(content.name)
+    return OverridesFile(content, None, {})
+
+
+def _describe_structure_error(error: Exception) -> tuple[str, str]:
+    """Return the problem and the advice for an invalid field. Entries are numbered from 1, as in other errors."""
     reason = describe_validation_error(error, (*Entry.__struct_fields__, *FileContent.__struct_fields__))
     if match := re.search(r"\$\.overrides\[([0-9]+)\]", reason):
         reason = f"entry {int(match[1]) + 1}: {reason}"
@@ -179,7 +194,7 @@ def _build_structure_error(error: Exception) -> InvalidFileError:
         )
     else:
         advice = f"the top-level fields are {', '.join(FileContent.__struct_fields__)}"
-    return InvalidFileError(f"the overrides file is invalid: {reason}", hint=f"{advice}; {InvalidFileError.hint}")
+    return reason, advice
 
 
 def _convert_openstack_config(config: OpenStackConfig, path: Path | None) -> OverridesFile:
@@ -204,7 +219,7 @@ def check_name(name: str) -> None:
     """Raise ``InvalidFileError`` unless ``name`` can identify an overrides file."""
     if not name.strip() or not name.isprintable() or len(name) > _MAX_NAME_LENGTH:
         raise InvalidFileError(
-            f"{name[:_MAX_NAME_LENGTH]!a} is not a valid name for an overrides file",
+            f"{name[:_MAX_NAME_LENGTH]!a} is not a valid name for an overrides file or rule set",
             hint=f"use 1 to {_MAX_NAME_LENGTH} printable characters",
         )
 

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.private_files import read_text_file
 from configdb_sync.basics.common.yaml_input import load_yaml_as_strings
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
@@ -41,21 +43,28 @@ from configdb_sync.errors import SettingsError
 
 @dataclass(frozen=True, kw_only=True)
 class ApplyOptions:
-    """The keyword arguments of ``Overrides.apply``.
+    """How to apply an overrides file. See ``Overrides.apply`` for the attributes that are not listed here.
 
-    ``resolved_values`` caches each entry's value by entry index. The cache is needed because a dry run precedes the
-    real change, and a referenced file may be a pipe that can only be read once.
+    Attributes:
+        replace_damaged: Replace the rules document if it is damaged, which discards the rules of all other owners.
+        adopt_equal_rules: Take over another owner's rule without ``force`` if the value stays the same.
+        check: Called with the rules that the file currently manages. It may raise an exception to reject the change.
+        resolved_values: A cache of each entry's value by entry index. It is needed because a dry run precedes the real
+            change, and a referenced file may be a pipe that can only be read once.
     """
 
-    node: Names | None
-    role: Names | None
-    all_nodes: bool
-    prune: bool
-    force: bool
-    reason: str | None
-    new_key: bool
-    new_node: bool
-    change_type: bool
+    node: Names | None = None
+    role: Names | None = None
+    all_nodes: bool = False
+    prune: bool = False
+    force: bool = False
+    reason: str | None = None
+    new_key: bool = False
+    new_node: bool = False
+    change_type: bool = False
+    replace_damaged: bool = False
+    adopt_equal_rules: bool = False
+    check: Callable[[Sequence[Rule]], None] = lambda _rules: None
     resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
 
 
@@ -93,12 +102,13 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
     def apply_to_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
         nonlocal old_rule_set
         old_rule_set = rule_set
+        options.check([rule for rule in rule_set.rules if rule.manager == file.content.name])
         return file_edit.apply(rule_set, prune=options.prune)
 
     raw_addresses = editor.storage.list_raw_addresses(editor.inventory) if file.content.complete else ()
-    request = ChangeRequest("apply", apply_to_rules, options.reason, replace_damaged=options.force)
+    request = ChangeRequest("apply", apply_to_rules, options.reason, replace_damaged=options.replace_damaged)
     if not options.force:
-        request = replace(request, check=file_edit.check_takeovers)
+        request = replace(request, check=partial(file_edit.check_takeovers, allow_equal=options.adopt_equal_rules))
     result = editor.change(request)
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
@@ -160,8 +170,7 @@ def _build_proposal(
     """Return the proposed rule for the entry at ``index``. Checks can be disabled by the entry or by ``options``."""
     entry = file.content.overrides[index]
     if index not in options.resolved_values:
-        directory = file.path.parent if file.path else Path()
-        options.resolved_values[index] = _resolve_value(entry, key, file.spellings.get(index), directory)
+        options.resolved_values[index] = _resolve_value(file, index, key)
     value, sensitive = options.resolved_values[index]
     rule = Rule(
         scope=_resolve_scope(editor, entry),
@@ -214,11 +223,18 @@ def _resolve_scope(view: OverrideView, entry: Entry) -> Scope:
     return scope
 
 
-def _resolve_value(entry: Entry, key: KeyPath, spelling: Json, directory: Path) -> tuple[Json, bool]:
-    """Return an entry's checked value, and whether it is sensitive."""
+def _resolve_value(file: OverridesFile, index: int, key: KeyPath) -> tuple[Json, bool]:
+    """Return the checked value of the entry at ``index``, and whether it is sensitive."""
+    entry, spelling = file.content.overrides[index], file.spellings.get(index)
     value = None if entry.remove else decode_value(entry.value)
     sensitive = entry.sensitive
     if isinstance(value, Reference):
+        if not file.is_local:
+            raise InvalidRuleError(
+                f"the value of {format_key(key)} refers to a file or variable, which the server never reads",
+                hint='send the value itself, or write {"literal": ...} for an ordinary mapping',
+            )
+        directory = file.path.parent if file.path else Path()
         value, spelling = _read_reference(value, directory, private=sensitive or is_secret_path(key))
         sensitive = True
     value = restore_spelling(key, value, spelling)

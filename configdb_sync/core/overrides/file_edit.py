@@ -18,7 +18,7 @@ from configdb_sync.errors import SettingsError
 
 
 class TakeoverError(SettingsError):
-    """The file would change the value of a rule that it does not manage."""
+    """The file would replace a rule that it does not manage."""
 
 
 def describe_manager(rule: Rule) -> str:
@@ -99,18 +99,25 @@ class FileEdit:
         """
         return tuple(rule for rule in change.removed if rule.manager != self.name)
 
-    def check_takeovers(self, change: Change) -> None:
-        """Raise ``TakeoverError`` if the file changes the value or data source of a rule that it does not manage."""
+    def check_takeovers(self, change: Change, *, allow_equal: bool) -> None:
+        """Raise ``TakeoverError`` if the file replaces an active rule that it does not manage.
+
+        With ``allow_equal``, the file may take over a rule whose value and data source stay the same.
+        """
         added_rules = {rule.id: rule for rule in change.added}
+
+        def is_allowed(rule: Rule) -> bool:
+            new_rule = added_rules[rule.id]
+            is_equal = is_json_equal(rule.target, new_rule.target) and rule.data_source == new_rule.data_source
+            return rule.is_expired(self.now) or (allow_equal and is_equal)
+
         conflicts = [
-            f"{rule} (set by {describe_manager(rule)})"
-            for rule in self.find_taken_over(change)
-            if not is_json_equal(rule.target, added_rules[rule.id].target)
-            or rule.data_source != added_rules[rule.id].data_source
+            f"{rule} (set by {describe_manager(rule)})" for rule in self.find_taken_over(change) if not is_allowed(rule)
         ]
         if conflicts:
+            effect = "change the value or data source of" if allow_equal else "take over"
             raise TakeoverError(
-                f"the file would change the value or data source of {format_names(conflicts)}",
+                f"{self.name!r} would {effect} {format_names(conflicts)}",
                 hint="use `force` to replace the existing rules, and `dry_run` to preview the change",
             )
 

@@ -12,7 +12,6 @@ from functools import partial
 from itertools import combinations
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
-from configdb_sync.basics.common.masking import contains_mask
 from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import changes, edits
@@ -358,28 +357,3 @@ def _convert_assignment(assignment: Assignment, replaced_values: Sequence[Json])
             hint="check the value's type, or use `change_type`",
         )
     return value
-
-
-def select_raw_blocks(
-    submitted_document: Document, effective_data: Document, masked_document: Document, *, rendered: Document
-) -> dict[str, Json]:
-    """Return the blocks of ``submitted_document`` that should be stored as raw overrides.
-
-    A client may read a document with masked secrets (``masked_document``), edit it and submit it. In blocks that the
-    client did not edit, the real secrets are restored from ``effective_data``. Blocks that equal the ``rendered``
-    blocks are omitted.
-
-    Raises ``SettingsError`` if an edited block still contains the placeholder of a masked secret.
-    """
-    raw_blocks = {}
-    for key, submitted_block in submitted_document.items():
-        is_unedited = is_json_equal(submitted_block, masked_document.get(key, ABSENT))
-        block = effective_data[key] if is_unedited else submitted_block
-        if contains_mask([key, block]):
-            raise SettingsError(
-                f"the value of {format_key([key])} contains the placeholder of a masked secret",
-                hint="replace the placeholder with the real value",
-            )
-        if not is_json_equal(block, rendered.get(key, ABSENT)):
-            raw_blocks[key] = block
-    return raw_blocks

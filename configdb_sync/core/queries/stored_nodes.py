@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import LevelPath, format_names
+from configdb_sync.basics.common.names import LevelPath, format_names, natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
+from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.configdb.client import model
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
@@ -21,9 +22,11 @@ from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
+from configdb_sync.core.queries.node_values import NodeValues, NodeValuesPage, look_up_values
 from configdb_sync.core.queries.results import Comparison, MatchT, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
+from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
 
 
@@ -127,6 +130,34 @@ class StoredNodes:
             if suggestions := suggest_keys(documents, pattern.parts):
                 self.notes.append(f"Did you mean {' or '.join(suggestions)}?")
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
+
+    def read_values(
+        self,
+        keys: Mapping[str, KeyPath],
+        merge: MergeStrategy | None,
+        reader_map: ReaderMap | None,
+        *,
+        marker: str | None,
+        limit: int,
+    ) -> NodeValuesPage:
+        """Look up keys on up to ``limit`` nodes after the node ID ``marker``. See ``look_up_values``."""
+        nodes = sorted(self.nodes, key=lambda node: natural_sort_key(node.id))
+        if marker is not None:
+            nodes = [node for node in nodes if natural_sort_key(node.id) > natural_sort_key(marker)]
+        nodes, has_next_page = nodes[:limit], len(nodes) > limit
+        if keys:
+            levels_by_node_id = {node.id: node.levels for node in nodes}
+            results = read_node_settings(
+                self.client, self.environment, levels_by_node_id, self.layer_builder, parallel=self.parallel
+            )
+            settings = (node_settings for _, node_settings in results)
+            page = look_up_values(zip(nodes, settings, strict=True), keys, merge, reader_map)
+        else:
+            page = NodeValuesPage(list(map(NodeValues, nodes)), {})
+        warnings = dict(page.warnings)
+        if missing_ids := [node.id for node in nodes if node.id in self.inventory.missing_ids]:
+            warnings["the last full sync did not find these nodes, so their data may be outdated"] = missing_ids
+        return NodeValuesPage(page.nodes, warnings, nodes[-1].id if has_next_page else None)
 
     def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:
         """Search the stored values and overrides. If nodes are selected, search only the levels that apply to them."""

@@ -22,7 +22,14 @@ NODE_ROLE_PREFIX = "configdb-node-"
 
 ADMIN_WRITE_RULES = ("admin:put_tenant", "admin:delete_tenant", "admin:recover_tenant", "admin:override", "admin:move")
 """The policy rules for write operations in the tenant API. They must never be granted to a tenant's users."""
-TENANTLESS_RULES = ("admin:list_tenants", "admin:get_status", "admin:metrics")
+TENANTLESS_RULES = (
+    "admin:list_tenants",
+    "admin:get_status",
+    "admin:get_nodes",
+    "admin:get_rules",
+    "admin:override",
+    "admin:metrics",
+)
 """The policy rules for tenant API routes that do not have a tenant ID in the URL."""
 CALLER_ATTRIBUTES = ("roles", "user_id", "user_name", "project_id", "tenant_id", "is_operator_project")
 """The caller attributes that a policy check can refer to."""
@@ -70,10 +77,20 @@ _ROUTE_RULES = (
         _OPERATOR,
         "Read the nodes, runs, overrides and findings of any environment, and the status page.",
     ),
+    (
+        "admin:get_nodes",
+        f"rule:{ConfigDBRule.GET_EFFECTIVE}",
+        "List an environment's nodes with the values that Puppet reads, including passwords.",
+    ),
+    ("admin:get_rules", _READER, "Read an environment's rule sets, with the secrets masked."),
     ("admin:put_tenant", _OPERATOR, "Create a tenant, or change its metadata."),
     ("admin:delete_tenant", _OPERATOR, "Mark a tenant for deletion."),
     ("admin:recover_tenant", _OPERATOR, "Recover a tenant that is marked for deletion."),
-    ("admin:override", _OPERATOR, "Override the values of a data source."),
+    (
+        "admin:override",
+        f"rule:{ConfigDBRule.CHANGE_DOCUMENT}",
+        "Replace or delete a rule set. Puppet applies its values as root on the environment's nodes.",
+    ),
     ("admin:get_move", _OPERATOR, "Preview a move."),
     ("admin:move", _OPERATOR, "Move a data source, an environment, or everything a tenant owns to another tenant."),
     ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all tenants."),

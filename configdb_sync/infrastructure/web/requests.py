@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote_to_bytes
@@ -104,9 +104,14 @@ def percent_decode(text: str, label: str, *, allow_slash: bool = False) -> str:
         raise http_error(400, f"{label} is not valid percent-encoded UTF-8") from None
 
 
-def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, str]:
-    """Return the query parameters by name. Raises ``HTTPError`` 400 for an unknown or repeated parameter."""
-    parameters: dict[str, str] = {}
+def parse_query(
+    query: str | None, allowed_names: frozenset[str], repeatable_names: Collection[str] = ()
+) -> dict[str, Any]:
+    """Return the query parameters by name. Each value is a string, or a list of strings for ``repeatable_names``.
+
+    Raises ``HTTPError`` 400 for an unknown parameter, or if any other parameter is repeated.
+    """
+    parameters: dict[str, Any] = {}
     if not query:
         return parameters
     for assignment in query.split("&"):
@@ -118,9 +123,10 @@ def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, s
             raise http_error(
                 400, f"unknown query parameter; allowed parameters: {', '.join(sorted(allowed_names)) or 'none'}"
             )
-        if name in parameters:
+        if name in parameters and name not in repeatable_names:
             raise _build_repetition_error("query parameter", name)
-        parameters[name] = percent_decode(value, f"query parameter {name}", allow_slash=name != "dest")
+        value = percent_decode(value, f"query parameter {name}", allow_slash=name != "dest")
+        parameters[name] = [*parameters.get(name, ()), value] if name in repeatable_names else value
     return parameters
 
 

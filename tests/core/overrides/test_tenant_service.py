@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.core.overrides.validation import Secret
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.tenants.paths import ResourcePath
@@ -23,6 +23,7 @@ pytestmark = pytest.mark.slow
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 ASTUTE = build_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"))
 NODE = f"{ASTUTE}?level=nodes=2"
+RULES = "/environments/5/rules/tool"
 OVERRIDES = "/environments/5/overrides"
 DOCUMENT = "/environments/5/resources/astute?level=nodes=2"
 STATUS_VIEWS = (DOCUMENT, f"{DOCUMENT}&show=history", OVERRIDES, "/environments/5/lookup?node=2&key=nova")
@@ -67,21 +68,12 @@ def read_rule_versions(cloud: Cloud) -> str:
 
 
 @pytest.mark.sample("sqlite", "tuning-box")
-def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) -> None:
-    for workers, name in enumerate(("node-2", "Server%202", "node-2.example.com"), 5):
-        assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": workers}).status == 204
-        assert api.get(f"{ASTUTE}?level=nodes={name}").json["effective"]["workers"] == workers
+def test_level_accepts_any_name_of_a_node(api: Api) -> None:
+    assert api.put(RULES, json={"overrides": [{"key": "workers", "value": 7, "node": "Server 2"}]}).status == 200
+    for name in ("node-2", "Server%202", "node-2.example.com"):
+        assert api.get(f"{ASTUTE}?level=nodes={name}").json["effective"]["workers"] == 7
     for name in ("9", "node-9.example.com"):
         assert api.get(f"{ASTUTE}?level=nodes={name}").status == 404
-        assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": 1}).status == 404
-    cloud.sync()
-    assert cloud.read_key("workers") == [2, 7]
-    assert list_overrides(cloud) == [("raw", "workers")]
-    if not cloud.is_tuning_box:
-        assert [version["author"] for version in api.get(f"{DOCUMENT}&show=history").json["versions"]] == ["token"] * 3
-    with open_editor(cloud.env.session, ENVIRONMENT_ID) as editor:
-        assert [change.author for change in editor.read_rules().history] == ["token"] * 3
-        assert api.put(NODE, json={}).status == 409
 
 
 @pytest.mark.sample("sqlite")
@@ -95,7 +87,7 @@ def test_move_action_changes_with_every_change_of_the_data(cloud: Cloud, api: Ap
         cloud.sync()
 
     for change in (
-        lambda: api.put(NODE, json={"workers": 7}),
+        lambda: api.put(RULES, json={"overrides": [{"key": "workers", "value": 7, "node": 2}]}),
         lambda: cloud.env.overrides.set("nova.port", 9, all_nodes=True),
         cloud.env.history.undo,
         sync_an_edit,
@@ -109,19 +101,6 @@ def test_move_action_changes_with_every_change_of_the_data(cloud: Cloud, api: Ap
         etag = api.get(url).etag
         cloud.sync()
         assert api.post(url, f"If-Match: {etag}").status == 303, "a sync that finds nothing new is no change"
-
-
-@pytest.mark.sample("sqlite", "tuning-box")
-def test_put_keeps_rendered_blocks(cloud: Cloud, api: Api) -> None:
-    cloud.env.overrides.set("nova.db_password", "CANARY", node=2)
-    response = api.get(NODE)
-    nova = response.json["effective"]["nova"]
-    assert api.put(NODE, json={"nova": nova | {"port": 2}}).status == 400
-    assert api.put(NODE, f"If-Match: {response.etag}", json={"nova": nova, "workers": 3}).status == 204
-    assert list_overrides(cloud) == [("raw", "workers"), ("rule", "nova.db_password")]
-    assert api.put(NODE, f"If-Match: {response.etag}", json={}).status == 412
-    assert api.put(NODE, json={}).status == 204
-    assert cloud.read_overrides(2) == {"nova": {"db_password": "CANARY", "port": 1}}
 
 
 @sqlite_only
@@ -165,7 +144,7 @@ def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> 
             response = api.get(url)
             assert response.status == 503, url
             assert b"rules are damaged" in response.body, url
-        assert api.put(NODE, json={}).status == 503
+        assert api.put(RULES, json={"overrides": []}).status == 503
         assert api.get("/status/environments/5").status == 200
 
 
@@ -230,16 +209,6 @@ def test_deleted_tenant_is_reported_although_no_node_has_changed(cloud: Cloud) -
     result = cloud.cli("sync")
     assert result.code != 0
     assert "marked for deletion" in result.out
-
-
-@sqlite_only
-def test_put_warns_about_literal_keys_in_headers_of_limited_size(api: Api) -> None:
-    """F11: a key is the client's text, so it must be able neither to add a header nor to break the response."""
-    assert "nova_config" in api.put(NODE, json={"nova.conf:DEFAULT/debug": True}).headers["x-configdb-warning"]
-    name = "nova.conf:\r\nInjected: " + "\u20ac" * 700
-    reply = api.put(NODE, json={f"{name}{number}": 1 for number in range(10)})
-    assert (reply.status, "injected" in reply.headers) == (204, False)
-    assert reply.headers["x-configdb-warning"].endswith("and 7 more")
 
 
 @sqlite_only

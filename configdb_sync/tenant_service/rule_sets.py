@@ -1,0 +1,144 @@
+"""Request handlers for rule sets: the rules that one tool or overrides file manages (U46).
+
+A write is ``override apply --prune`` with the entries from the request body.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.overrides import managed_rules
+from configdb_sync.core.overrides.file import check_name, convert_document
+from configdb_sync.core.overrides.results import ApplyResult, OverrideStatus
+from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
+from configdb_sync.infrastructure.web.requests import compute_body_etag
+from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.tenant_service import rule_representations as bodies
+from configdb_sync.tenant_service.errors import explain_invalid_input
+from configdb_sync.tenant_service.handlers import build_request_change_info
+from configdb_sync.tenant_service.messages import encode_body, read_json, reject_body, respond, respond_with_etag
+from configdb_sync.tenant_service.parameters import DeleteRulesQuery, PutRulesQuery
+from configdb_sync.tenant_service.routing import Request
+from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
+from configdb_sync.tenants.parameters import Query
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.rows import RegistryTransaction
+
+
+def list_rule_sets(request: Request[Query]) -> ApiResponse:
+    """List the rule sets of an environment, including those that overrides files manage (U46)."""
+    body = encode_body(bodies.build_list(request.environment, _read_rule_sets(request)))
+    return respond_with_etag(request, compute_body_etag(body), lambda: body)
+
+
+def show_rule_set(request: Request[Query]) -> ApiResponse:
+    """Show a rule set with the state of each rule (U46)."""
+    statuses = _read_rule_sets(request).get(request.rule_set)
+    if statuses is None:
+        raise _build_missing_error(request)
+    view = bodies.build_view(request.environment, request.rule_set, statuses)
+    return respond_with_etag(request, _compute_etag(request, statuses, view), lambda: encode_body(view))
+
+
+def put_rule_set(request: Request[PutRulesQuery]) -> ApiResponse:
+    """Replace the rules of a set, in one change (U46)."""
+    body = read_json(request)
+    if not isinstance(body, dict) or "overrides" not in body or not body.keys() <= {"overrides", "reason"}:
+        raise http_error(400, 'the body must be a JSON object with a list of "overrides" and an optional "reason"')
+    entries = body["overrides"]
+    # A client may send back the entries that it has read.
+    for entry in entries if isinstance(entries, list) else ():
+        if isinstance(entry, dict):
+            entry.pop("status", None)
+    return _apply(request, entries, body.get("reason"), force=request.query.force)
+
+
+def delete_rule_set(request: Request[DeleteRulesQuery]) -> ApiResponse:
+    """Remove all rules of a set, in one change (U46)."""
+    reject_body(request)
+    return _apply(request, [], request.query.reason, must_exist=True)
+
+
+def _apply(
+    request: Request[Any], entries: Json, reason: Json, *, force: bool = False, must_exist: bool = False
+) -> ApiResponse:
+    environment_id, name, dry_run = request.environment, request.rule_set, request.query.dry_run
+
+    def check_current_rules(rules: Sequence[Rule]) -> None:
+        if must_exist and not rules:
+            raise _build_missing_error(request)
+        _check_preconditions(request, rules)
+
+    with explain_invalid_input(environment_id):
+        check_name(name)
+        result = request.context.require_documents().apply_rules(
+            environment_id,
+            convert_document({"version": 1, "name": name, "overrides": entries}),
+            author=request.caller.name,
+            run=request.id,
+            reason=reason,
+            force=force,
+            dry_run=dry_run,
+            check=check_current_rules,
+        )
+    if result.change is not None and not dry_run:
+        _add_audit_entry(request, result)
+    if result.errors:
+        message = "the rules were stored, but some nodes' effective data is outdated; repeat the request, or run a sync"
+        raise http_error(503, message, ("Retry-After", "5")) from result.errors[0]
+    view = bodies.build_view(environment_id, name, result.statuses)
+    response = respond(bodies.build_change(view, result, dry_run=dry_run))
+    if view.overrides and not dry_run:
+        response.set_etag(_compute_etag(request, result.statuses, view))
+    return response
+
+
+def _read_rule_sets(request: Request[Any]) -> dict[str, list[OverrideStatus]]:
+    statuses = request.context.require_documents().list_overrides(request.environment, expiring=None)
+    return managed_rules.group_by_manager(statuses)
+
+
+def _build_missing_error(request: Request[Any]) -> HTTPError:
+    return http_error(404, f"environment {request.environment} has no rule set {quote_value(request.rule_set)}")
+
+
+def _compute_etag(request: Request[Any], statuses: Sequence[OverrideStatus], view: bodies.RuleSetView) -> str:
+    """Return an ETag that consists of the version of the rules and a digest of the response, including the states.
+
+    If-None-Match compares the whole ETag, so that a polling tool sees a new state. A write compares only the version,
+    so that a sync does not make it fail.
+    """
+    rules = [status.override for status in statuses if isinstance(status.override, Rule)]
+    version = request.context.require_documents().compute_rules_version(rules)
+    return f"{version}-{compute_body_etag(encode_body(view))[:20]}"
+
+
+def _check_preconditions(request: Request[Any], rules: Sequence[Rule]) -> None:
+    """Raise ``HTTPError`` 412 unless the set's current ``rules`` satisfy the request's conditions."""
+    conditions, version = request.conditions, request.context.require_documents().compute_rules_version(rules)
+    headers = filter(None, (conditions.match, conditions.none_match))
+    sent_etags = [etag for header in headers for etag in header.strong | header.weak]
+    current_etags = [etag for etag in sent_etags if rules and etag.partition("-")[0] == version]
+    if not conditions.are_met(*current_etags, exists=bool(rules)):
+        raise http_error(412, "the rule set does not satisfy If-Match or If-None-Match; read it again")
+
+
+def _add_audit_entry(request: Request[Any], result: ApplyResult) -> None:
+    """Record a change in the audit trail of the environment's home tenant. The entry contains no values (T15)."""
+    assert result.change is not None
+    registry, change = request.context.registry, result.change
+    home_tenant = registry.find_home_tenant(request.environment)
+    if home_tenant is None:
+        return
+    keys = sorted({format_key(result.masker.mask_path(rule.key)) for rule in (*change.added, *change.removed)})
+    details = {"name": request.rule_set, "change": change.revision, "keys": keys[:MAX_AUDITED_NAMES]}
+    path = ResourcePath(home_tenant.id, request.environment)
+
+    def add_entry(transaction: RegistryTransaction) -> None:
+        transaction.add_audit_entry(path.tenant, path.relative, "rules", **details)
+
+    registry.write(build_request_change_info(request), add_entry)

@@ -1,0 +1,241 @@
+"""U46: a tool declares a named set of rules over HTTP."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.core.overrides.editor import OverrideEditor
+from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.errors import UnavailableError
+from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
+from tests.support.cloud import ENVIRONMENT_ID, Cloud
+from tests.tenants.support import CHANGE_INFO, Reply
+
+URL = "/environments/5/rules/ansible"
+PORT = {"key": "nova.port", "value": 8, "role": "compute"}
+WORKERS = {"key": "workers", "value": 4, "all": True}
+
+
+@pytest.fixture
+def server() -> str:
+    return "sqlite"
+
+
+@pytest.fixture
+def api(cloud: Cloud) -> Iterator[AdminEndpoint]:
+    cloud.settings["wait"] = 0
+    with open_admin_endpoint(cloud.env.session) as endpoint:
+        yield endpoint
+
+
+def put(api: AdminEndpoint, *entries: object, url: str = URL, **headers: str) -> Reply:
+    return api("PUT", url, {"overrides": list(entries)}, **headers)
+
+
+def read_rules(cloud: Cloud) -> RuleSet:
+    with open_view(cloud.env.session, ENVIRONMENT_ID) as view:
+        return view.read_rules()
+
+
+def list_audit_entries(api: AdminEndpoint) -> list[dict[str, Any]]:
+    return [entry for entry in api.get("/audit").json["entries"] if entry["action"] == "rules"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
+def test_rule_follows_fuel_and_new_nodes_until_the_set_is_deleted(cloud: Cloud, api: AdminEndpoint) -> None:
+    assert put(api, PORT).json["state"] == "pending"
+    cloud.rewrite(2, nova={"db_password": "rotated", "port": 1})
+    cloud.add_node(3, "compute", nova={"db_password": "rotated", "port": 1})
+    cloud.sync()
+    rotated = {"db_password": "rotated", "port": 8}
+    assert cloud.read_key("nova", (1, 2, 3)) == [{"db_password": "old", "port": 1}, rotated, rotated]
+    assert api.get(URL).json["state"] == "synced"
+
+    assert api("DELETE", URL).json["nodes"] == ["2", "3"]
+    cloud.sync()
+    assert all(cloud.path(node_id).read_bytes() == cloud.read_original(node_id) for node_id in (1, 2, 3))
+    assert (api.get(URL).status, api("DELETE", URL).status) == (404, 404)
+
+
+def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud, api: AdminEndpoint) -> None:
+    body = {"overrides": [PORT, WORKERS | {"value": "4"}], "reason": "ticket 7"}
+    first, second = (api("PUT", URL, body).json for _ in range(2))
+    assert (first["changed"], first["change"], first["nodes"]) == (True, 1, ["1", "2"])
+    assert {"key": "nova.port", "data_source": "astute", "nodes": ["2"], "before": 1, "after": 8} in first["changes"]
+    assert (second["changed"], second["change"], second["changes"], second["nodes"]) == (False, None, [], [])
+    (change,) = read_rules(cloud).history
+    assert (change.author, change.reason, len(change.added)) == ("anonymous", "ticket 7", 2)
+    (entry,) = list_audit_entries(api)
+    assert entry["details"] == {"name": "ansible", "change": 1, "keys": ["nova.port", "workers"]}
+
+
+def test_put_removes_only_the_rules_that_its_set_no_longer_has(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.env.overrides.set("workers", 3, node=1)
+    put(api, PORT | {"role": "controller"}, url="/environments/5/rules/team/puppet")
+    put(api, PORT, WORKERS)
+    assert put(api, WORKERS).json["removed"] == [PORT]
+    assert sorted(str(rule.manager) for rule in read_rules(cloud).rules) == ["None", "ansible", "team/puppet"]
+    rule_sets = api.get("/environments/5/rules").json["rule_sets"]
+    assert [api.get(item["links"]["self"]).json["name"] for item in rule_sets] == ["ansible", "team/puppet"]
+
+
+@pytest.mark.parametrize("spelling", ["true", "True"])
+def test_dry_run_reports_the_change_and_stores_nothing(cloud: Cloud, api: AdminEndpoint, spelling: str) -> None:
+    preview = put(api, PORT, url=f"{URL}?dry_run={spelling}").json
+    assert (preview["changed"], preview["change"], preview["nodes"]) == (True, None, ["2"])
+    assert (read_rules(cloud).revision, list_audit_entries(api)) == (0, [])
+    put(api, PORT)
+    assert api("DELETE", f"{URL}?dry_run={spelling}").json["removed"] == [PORT]
+    assert api("DELETE", f"{URL}?reason=ticket+7").status == 200
+    assert [change.reason for change in read_rules(cloud).history] == [None, "ticket 7"]
+
+
+INVALID_BODIES: list[tuple[object, str]] = [
+    ({"overrides": [WORKERS, PORT | {"key": "nova.prot"}]}, "did you mean nova.port"),
+    ({"overrides": [PORT | {"role": "comptue"}]}, "did you mean compute"),
+    ({"overrides": [{"key": "workers", "value": 1, "node": "elsewhere"}]}, "there is no node"),
+    ({"overrides": [PORT | {"value": "many"}]}, "change_type"),
+    ({"overrides": [PORT | {"value": "<masked 7d9b95a8>"}]}, "masked placeholder"),
+    ({"overrides": [WORKERS, {"key": "workers", "vaule": 1}]}, "entry 2"),
+    ({"overrides": [PORT, PORT]}, "twice"),
+    ({"overrides": [WORKERS | {"key": "uid"}]}, "identifies the node"),
+    ({"overrides": [PORT], "reason": 7}, "reason must be a string"),
+    ({"overrides": [PORT], "name": "other"}, "the body must be"),
+    ({"overrides": None}, "array"),
+    ({}, "the body must be"),
+    (None, "the body must be"),
+]
+
+
+def test_invalid_request_names_the_problem_and_changes_nothing(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, WORKERS | {"value": 9})
+    for body, problem in INVALID_BODIES:
+        reply = api("PUT", URL, body)
+        assert (reply.status, problem in reply.json["error"]["message"]) == (400, True), reply.body
+    for query in ("dry_run=1", "dry-run=true", "dry_run"):
+        assert put(api, PORT, url=f"{URL}?{query}").status == 400
+    assert put(api, PORT, url="/environments/6/rules/ansible").status == 404
+    assert read_rules(cloud).revision == 1
+
+
+def test_server_never_reads_a_file_or_variable_for_the_caller(
+    cloud: Cloud, api: AdminEndpoint, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (secret_file := tmp_path / "secret").write_text("CANARY")
+    monkeypatch.setenv("SERVER_SECRET", "CANARY")
+    entry = {"key": "banner", "all": True, "new_key": True}
+    references = [{"file": str(secret_file)}, {"file": "/missing"}, {"env": "SERVER_SECRET", "type": "yaml"}]
+    replies = [put(api, entry | {"value": reference}, url=f"{URL}?force=true") for reference in references]
+    assert {(reply.status, "never reads" in reply.json["error"]["message"]) for reply in replies} == {(400, True)}
+    assert put(api, entry | {"value": {"literal": references[0]}}).status == 200
+    assert cloud.read_effective(1, "override/node") == {"banner": references[0]}
+    assert put(api, *api.get(URL).json["overrides"]).json["changed"] is False
+
+
+@pytest.mark.parametrize("value", [3, 4], ids=["other value", "same value"])
+def test_rule_of_another_owner_is_taken_over_only_by_force(cloud: Cloud, api: AdminEndpoint, value: int) -> None:
+    cloud.env.overrides.set("workers", value, all_nodes=True)
+    reply = put(api, PORT, WORKERS)
+    assert (reply.status, "set by alice" in reply.json["error"]["message"]) == (409, True)
+    assert read_rules(cloud).revision == 1
+    assert [warning["kind"] for warning in put(api, WORKERS, url=f"{URL}?force=true").json["warnings"]] == [
+        "taken-over"
+    ]
+
+
+def test_expired_rule_has_no_owner_to_protect(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.env.overrides.set("workers", 3, all_nodes=True, duration="1h")
+    cloud.clock.advance(timedelta(hours=2).total_seconds())
+    reply = put(api, WORKERS | {"until": "2030-01-01"}, PORT | {"until": "2020-01-01"})
+    assert (reply.status, "expired" in [warning["kind"] for warning in reply.json["warnings"]]) == (200, True)
+
+
+def test_conflict_between_roles_is_a_409(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.add_node(3, "compute", "cinder")
+    cloud.sync()
+    cloud.env.overrides.set("nova.port", 7, role="cinder")
+    assert put(api, PORT, url=f"{URL}?force=true").status == 409
+
+
+def test_force_does_not_replace_the_damaged_rules_of_all_owners(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.put_overrides(None, "bookkeeping", {"version": 1})
+    assert put(api, PORT, url=f"{URL}?force=true").status == 503
+    assert cloud.read_overrides(None, "bookkeeping") == {"version": 1}
+
+
+def test_poll_sees_a_new_state_and_a_sync_does_not_fail_a_conditional_write(cloud: Cloud, api: AdminEndpoint) -> None:
+    assert put(api, PORT, if_match="*").status == 412
+    etag = put(api, PORT, if_none_match="*").etag
+    assert put(api, PORT, if_none_match="*").status == 412
+    assert api.get(URL, if_none_match=etag).status == 304
+    cloud.sync()
+    put(api, WORKERS, url="/environments/5/rules/other")
+    reply = api.get(URL, if_none_match=etag)
+    assert (reply.status, reply.json["overrides"][0]["status"]["state"]) == (200, "synced")
+    assert put(api, PORT | {"value": 9}, if_match=etag).status == 200
+    assert (put(api, PORT, if_match=etag).status, api("DELETE", URL, if_match=etag).status) == (412, 412)
+
+
+def test_set_is_synced_only_when_every_node_has_its_values(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, WORKERS, {"key": "workers", "value": 1, "node": 9, "new_node": True})
+    cloud.env.overrides.set("workers", 5, node=1)
+    cloud.sync(node=1)
+    assert api.get(URL).json["state"] == "pending"
+    cloud.sync()
+    rule_set = api.get(URL).json
+    assert (rule_set["state"], rule_set["deployed"]) == ("synced", False)
+    assert [entry["status"]["state"] for entry in rule_set["overrides"]] == ["synced", "unused"]
+    cloud.put_overrides(2, "astute", {"workers": 6})
+    assert api.get(URL).json["state"] == "blocked"
+
+
+def test_secrets_are_masked_and_marked_in_every_response(cloud: Cloud, api: AdminEndpoint) -> None:
+    """U47."""
+    entry = {"key": "nova.db_password", "all": True}
+    replies = [put(api, entry | {"value": f"CANARY-{number}"}) for number in range(2)]
+    replies += [api.get(URL), api("DELETE", URL), api.get("/audit")]
+    assert not any(b"CANARY" in reply.body for reply in replies)
+    assert replies[2].json["masked"] == ["/overrides/0/value"]
+    assert "masked" not in put(api, PORT).json
+
+
+def test_response_says_that_a_service_option_is_unchecked(api: AdminEndpoint) -> None:
+    reply = put(api, {"key": "nova.conf:DEFAULT/debug", "value": True, "role": "compute"})
+    (warning,) = (warning for warning in reply.json["warnings"] if warning["kind"] == "option-unchecked")
+    assert ("`configdb-sync deploy --env 5`" in warning["message"], warning["nodes"]) == (True, ["2"])
+
+
+def test_write_is_refused_during_a_sync_and_for_a_deleted_tenant(cloud: Cloud, api: AdminEndpoint) -> None:
+    with open_editor(cloud.env.session, ENVIRONMENT_ID):
+        reply = put(api, PORT)
+    assert (reply.status, "retry-after" in reply.headers) == (409, True)
+    with closing(cloud.env.session.open_registry()) as registry:
+        registry.mark_deleted(CHANGE_INFO, "admin", 10**18)
+    reply = put(api, PORT)
+    assert (reply.status, "marked for deletion" in reply.json["error"]["message"]) == (409, True)
+    assert read_rules(cloud).revision == 0
+
+
+def test_interrupted_write_is_no_success_and_repeating_it_completes_it(
+    cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(OverrideEditor, "_render_and_store_nodes", lambda *_: (UnavailableError("down"),))
+        assert put(api, PORT).status == 503
+    assert (put(api, PORT).status, cloud.read_effective(2)["nova"]["port"]) == (200, 8)
+    assert (read_rules(cloud).revision, len(list_audit_entries(api))) == (1, 1)
+
+
+def test_tenant_api_refuses_overrides_and_names_the_two_ways(cloud: Cloud, api: AdminEndpoint) -> None:
+    reply = api("PUT", "/v1.0/admin/environments/5/resources/astute?level=nodes=2", {"workers": 7})
+    message = reply.json["error"]["message"]
+    assert (reply.status, reply.headers["allow"]) == (405, "GET, HEAD")
+    assert ("/rules/" in message, "ConfigDB API" in message, cloud.read_overrides(2)) == (True, True, {})
