@@ -12,8 +12,8 @@ if [ -n "$other_version" ]; then
 else
     # Remove the dashboard links and the catalog entry. A failure must not block the removal.
     if [ -d /var/lib/configdb-sync ]; then
-        timeout 120 "$plugin/deployment_scripts/configdb-sync" admin status-page --disable >/dev/null 2>&1 || :
         timeout 120 "$plugin/deployment_scripts/configdb-sync" admin api --disable >/dev/null 2>&1 || :
+        timeout 120 "$plugin/deployment_scripts/configdb-sync" admin status-page --disable >/dev/null 2>&1 || :
     fi
     if [ -d /run/systemd/system ]; then
         systemctl disable configdb-sync-configdb.service configdb-sync-tenants.service configdb-sync-watch.timer || :

@@ -16,6 +16,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.keystone import clouds
+from configdb_sync.infrastructure.keystone.passwords import log_in, revoke
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.engine import is_postgresql_url, with_application_name
@@ -28,7 +29,7 @@ from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
 from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenant_service.status_page.pages import StatusPage
-from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions, log_in, revoke
+from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions
 from configdb_sync.tenants.outbox_worker import LazyClient
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
@@ -207,7 +208,7 @@ class _Authentication:
         options, session = self.options, self.session
         if options.auth == "keystone":
             cloud = clouds.read(session.environ)
-            return options.create_keystone_access(cloud, session, "tenants-admin", self.admin_bulkhead)
+            return options.create_password_access(cloud, session, "tenants-admin", self.admin_bulkhead)
         if options.auth == "none":
             return OpenAccess(options.admin_role)
         return TokenAccess(_read_admin_token(session, options), options.admin_role)

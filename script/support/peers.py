@@ -129,6 +129,7 @@ PEERS: dict[str, tuple[Program, ...]] = {
         *NAMESPACE_PROGRAMS,
     ),
     # These come from PyPI or conda-forge, and the first test that uses one downloads it.
+    "ansible": (),
     "keystone": (),
     "node-python": (),
     "node-ruby": (),

@@ -10,12 +10,15 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
+import requests
 
 from configdb_sync.api.wiring import session
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -27,16 +30,18 @@ from configdb_sync.operations.services import systemd
 from configdb_sync.tenant_service.startup import TenantServiceOptions, _build_service
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_master_certificate
-from tests.peers import fuel_master
 from tests.peers import keystone as peer
+from tests.peers import virtualenvs
 from tests.support.command_line import CommandLine
 from tests.support.deployment_data import write_client_config, write_master_config
 from tests.support.fixtures import ROOT
 from tests.support.keystone import PASSWORD, USER
 from tests.support.nailgun import Nailgun, serve_nailgun
 from tests.support.ports import find_free_port
+from tests.support.processes import run_in_background
 from tests.support.service import run_configdb_server
 from tests.support.trees import create_node_trees
+from tests.support.waiting import wait_until
 
 # keystonemiddleware depends on webob, which imports the deprecated cgi module.
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:'cgi' is deprecated:DeprecationWarning")]
@@ -488,6 +493,7 @@ def test_link_follows_a_page_that_the_settings_file_moves_or_stops(master: FakeM
 def master_keystone(master: FakeMachine, nailgun: Nailgun, keystone: peer.Keystone) -> Iterator[peer.Keystone]:
     """A real Keystone for ``master``, whose catalog has no ConfigDB."""
     keystone.create_master_login()
+    nailgun.validate_token = bool
     write_client_config(master.directory, "admin", peer.MASTER_PASSWORD)
     master.write_settings(f"nailgun: {nailgun.url}\nlogin: {{auth_url: '{keystone.url}'}}\n")
 
@@ -508,29 +514,85 @@ def list_catalog_urls(keystone: peer.Keystone) -> list[str]:
     ]
 
 
-def test_one_command_turns_the_api_on_and_off(master: FakeMachine, master_keystone: peer.Keystone) -> None:
-    """F7, U5: the catalog and the certificate follow the address, and repeating the command changes nothing."""
+def test_one_command_turns_the_api_on_and_off(
+    master: FakeMachine, master_keystone: peer.Keystone, nailgun: Nailgun
+) -> None:
+    """F7, U5, U46: the catalog and the certificate follow the address, and repeating the command changes nothing."""
     output = run_admin("api")
-    assert output.startswith("The ConfigDB API is at https://10.20.0.2:8082/api/v1/config\n")
-    assert "iptables -A ext-filter-input -p tcp --dport 8082 -j ACCEPT" in output
+    assert output.startswith("The admin endpoint for tools is at https://10.20.0.2:8083\n")
+    assert "The public endpoint for tenants is at https://10.20.0.2:8084\n" in output
+    assert "iptables -A ext-filter-input -p tcp -m multiport --dports 8082,8083 -j ACCEPT" in output
     assert list_catalog_urls(master_keystone) == ["https://10.20.0.2:8082"] * 3
     assert (master.directory / "api-10.20.0.2.key").stat().st_mode & 0o777 == 0o600
-    run_admin("api")  # A new certificate would restart the service.
-    assert master.pop_calls() == [f"enable {CONFIGDB}", f"start {CONFIGDB}"]
+    tenants = read_settings({}, {}).services["tenants"]
+    assert (Path(tenants["tls_cert"]).name, tenants["tenant_tokens"]) == ("api-10.20.0.2.crt", True)
+    run_admin("api")  # A new certificate would restart the services.
+    units = (CONFIGDB, TENANTS, TIMER)
+    assert master.pop_calls() == [f"{verb} {unit}" for unit in units for verb in ("enable", "start")]
 
     assert "api-172.16.0.2.crt" in run_admin("api", "--listen", "172.16.0.2:9082")
     assert "and a fixed HTTPS address" in run_admin("api", "--listen", "127.0.0.1:9082", code=ExitCode.USAGE)
     run_admin("api")
     assert list_catalog_urls(master_keystone) == ["https://172.16.0.2:9082"] * 3
+    assert master.pop_calls() == [f"restart {CONFIGDB}", f"restart {TENANTS}"]
+    assert [link["url"] for link in nailgun.links] == ["https://172.16.0.2:8083/status/environments/5"]
     for _ in range(2):
         run_admin("api", "--disable")
-    assert master.pop_calls() == [f"{verb} {CONFIGDB}" for verb in ("restart", "disable", "stop")]
-    assert master_keystone.request("GET", "/services?type=config")["services"] == []
+    assert master.pop_calls() == [f"{verb} {unit}" for unit in units for verb in ("disable", "stop")]
+    assert (master_keystone.request("GET", "/services?type=config")["services"], nailgun.links) == ([], [])
+
+
+def test_api_and_status_page_can_be_turned_on_and_off_in_any_order(
+    master: FakeMachine, master_keystone: peer.Keystone, nailgun: Nailgun
+) -> None:
+    def read_tenants_options() -> tuple[str, str]:
+        options = read_settings({}, {}).services["tenants"]
+        return options["admin"], Path(options["tls_cert"]).name
+
+    run_admin("status-page", "--listen", "10.20.0.2:18083")
+    run_admin("api")
+    assert read_tenants_options() == ("10.20.0.2:18083", "api-10.20.0.2.crt")
+    assert "services.tenants.admin" in run_admin("status-page", "--listen", "10.20.0.2:9083", code=ExitCode.USAGE)
+    assert "keeps these services on: tenants, watch" in run_admin("api", "--disable")
+    assert read_tenants_options() == ("10.20.0.2:18083", "nginx.crt")
+
+    run_admin("api")
+    master.pop_calls()
+    run_admin("status-page", "--disable")
+    assert nailgun.links
+    run_admin("status-page")
+    run_admin("api")
+    assert (master.pop_calls(), read_tenants_options()) == ([], ("10.20.0.2:18083", "api-10.20.0.2.crt"))
+
+
+@pytest.mark.parametrize(
+    ("services", "expected"),
+    [
+        ("tenants: {public: '172.16.0.2:8084'}", {"tls_cert": "api-10.20.0.2+172.16.0.2.crt", "tenant_tokens": "None"}),
+        ("tenants: {enabled: true}, watch: {enabled: false}", {"tls_cert": "None", "public": "None"}),
+    ],
+)
+def test_api_keeps_what_the_operator_has_configured(
+    master: FakeMachine, master_keystone: peer.Keystone, services: str, expected: dict[str, str]
+) -> None:
+    master.settings_file.write_text(f"{master.settings_file.read_text()}services: {{{services}}}\n")
+    for _ in range(2):
+        run_admin("api")
+        options = read_settings({}, {}).services["tenants"]
+        assert {name: Path(str(options.get(name))).name for name in expected} == expected
+
+
+def test_tool_user_never_takes_over_an_existing_user(master: FakeMachine, master_keystone: peer.Keystone) -> None:
+    assert "not a valid user name" in run_admin("api", "--user", "../x", code=ExitCode.USAGE)
+    assert master.pop_calls() == []
+    assert "choose another name" in run_admin("api", "--user", "admin", code=ExitCode.USAGE)
+    assert not (master.directory / "tools/admin").exists()
+    run_admin("api")  # This logs in with the administrator's password.
 
 
 def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, master_keystone: peer.Keystone) -> None:
     (master.directory / "broken" / CONFIGDB).touch()
-    assert "https://" not in run_admin("api", code=ExitCode.PARTIAL)
+    assert ":8082" not in run_admin("api", code=ExitCode.PARTIAL)
     assert list_catalog_urls(master_keystone) == []
 
     settings_text = master.settings_file.read_text()
@@ -546,47 +608,72 @@ def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, m
     assert (master.pop_calls(), list_catalog_urls(master_keystone)) == ([], [other_url])
 
 
-@pytest.mark.needs("curl", "nginx")
-def test_printed_and_documented_curl_commands_work(
-    master: FakeMachine, master_keystone: peer.Keystone, nailgun: Nailgun, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.needs("ansible")
+def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
+    master: FakeMachine, master_keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    root, address = master.directory, f"127.0.0.1:{find_free_port()}"
+    """U46: plain ``requests`` and real Ansible verify TLS, and never contact Keystone."""
+    root, (configdb_address, admin_address) = master.directory, (f"127.0.0.1:{find_free_port()}" for _ in range(2))
     cloud = shutil.copytree(ROOT / "examples/small-cloud", root / "cloud", symlinks=True)
     with monkeypatch.context() as patch:  # The master's Nailgun does not know the example cloud.
         patch.setattr(session, "MASTER", Master(cloud))
         patch.setattr("configdb_sync.basics.settings.loader.DEFAULT_FILE", cloud / "settings.yaml")
         assert master.command_line("sync", "--env", 1, "--from", cloud).code == ExitCode.OK
+        set_password = ("override", "set", "--from-file", "rabbit.password=-", "--all", "--env", 1)
+        assert master.command_line(*set_password, stdin="a{{ 7 * 7 }}").code == ExitCode.OK
     monkeypatch.setattr("configdb_sync.operations.services.presets.is_loopback", lambda _: False)
-    printed_lines = [line for line in run_admin("api", "--listen", address).splitlines() if line.startswith("  ")]
-    guide = (ROOT / "docs/how-to/other-tools.md").read_text().partition("## Connect from")[2].partition("## Apply")[0]
-    script = "\n".join(re.findall(r"^(?:\$ |    )(.*)", guide, re.MULTILINE))
-    fuel_certificate = root / "var/lib/fuel/keys/master/nginx/nginx.crt"
-    key_pair = fuel_certificate, fuel_certificate.with_suffix(".key")
-    server_environ = {
-        "CONFIGDB_SYNC_STATE": str(master.command_line.state),
-        **session.open_service_session().settings.login,
-    }
+    services = f"services: {{tenants: {{admin: '{admin_address}', public: '127.0.0.1:0'}}}}\n"
+    master.settings_file.write_text(master.settings_file.read_text() + services)
+    user = f"tool-{uuid.uuid4().hex}"
+    output = run_admin("api", "--listen", configdb_address, "--user", user)
+    tool_directory = shutil.copytree(root / "tools" / user, root / "tool/ansible")
+    run_admin("api", "--user", user)  # This must keep the password.
+    credentials = json.loads((tool_directory / "credentials.json").read_text())
+    assert (credentials["password"] in output, (tool_directory / "credentials.json").stat().st_mode & 0o77) == (
+        False,
+        0,
+    )
+
+    environ = {"CONFIGDB_SYNC_STATE": str(master.command_line.state), **session.open_service_session().settings.login}
+    settings = ("--settings", str(root / "api.yaml"))
+    serve_tenants = ("serve", "tenants", *settings, "--admin", admin_address, "--public", "127.0.0.1:0")
     with (
-        fuel_master.run_server(root / "nginx", nailgun.url, master_keystone.url, key_pair) as web_server,
-        run_configdb_server("--settings", str(root / "api.yaml"), "--listen", address, environ=server_environ),
+        run_configdb_server(*settings, "--listen", configdb_address, environ=environ, setup=peer.SHORT_TOKEN_CACHE),
+        run_in_background(serve_tenants, environ, setup=peer.SHORT_TOKEN_CACHE) as tenants,
     ):
-        for documented, actual in (
-            ("scp root@10.20.0.2:/etc/configdb-sync/api-10.20.0.2", f"cp {root}/api-127.0.0.1"),
-            ("scp root@10.20.0.2:", f"cp {root}"),
-            ("https://10.20.0.2:8443", web_server.https_url),
-            ("10.20.0.2:8082", address),
-        ):
-            script = script.replace(documented, actual)
-        script = "\n".join([script, 'fuel() { printf %s "$TOKEN"; }', *printed_lines])
-        shell = subprocess.run(
-            ["bash", "-ec", script],
-            input=f"{peer.MASTER_PASSWORD}\n",
-            cwd=root,
-            text=True,
-            capture_output=True,
-            check=False,
-        )
-    assert shell.returncode == 0, shell.stderr
-    *values, environments = map(json.loads, shell.stdout.split())
-    assert (values, [environment["id"] for environment in environments]) == ([True, False], [1, 5])
-    assert re.search(r"API write +admin", master.command_line("history", "list", "--env", 1).out)
+        assert tenants.stdout is not None
+        assert "listens on" in tenants.stdout.readline()
+        guide = (ROOT / "docs/how-to/other-tools.md").read_text()
+        script = "".join(re.findall(r"^```python\n(.*?)^```", guide, re.MULTILINE | re.DOTALL))
+        printed_text = run_tool(tool_directory.parent, sys.executable, "-c", script)
+        assert printed_text.splitlines() == re.findall(r"^print\(.*\)  # (.*)", script, re.MULTILINE)
+
+        ansible = virtualenvs.ensure_virtualenv("ansible").with_name("ansible")
+        arguments = ("-i", ROOT / "examples/ansible_inventory.py", "-m", "debug", "-a", "var=fuel_rabbit_password")
+        report = run_tool(tool_directory.parent, ansible, "controller:compute:!node-3*", *arguments)
+        assert sorted(re.findall(r"^node-(\d)", report, re.MULTILINE)) == ["1", "2"]
+        assert report.count('"fuel_rabbit_password": "a{{ 7 * 7 }}"') == 2
+
+        def request_rules(password: str) -> int:
+            url, certificate = f"{credentials['url']}/environments/1/rules", str(tool_directory / "api.crt")
+            return requests.get(url, auth=(user, password), verify=certificate, timeout=30).status_code
+
+        assert (request_rules(credentials["password"]), request_rules("wrong")) == (200, 401)
+        (stored_user,) = master_keystone.request("GET", f"/users?name={user}")["users"]
+        master_keystone.request("DELETE", f"/users/{stored_user['id']}")
+        wait_until(lambda: request_rules(credentials["password"]) == 401, timeout=60)
+    history = master.command_line("history", "list", "--env", 1).out
+    assert re.search(rf"apply +{user[:8]}.*\n.*apply +{user[:8]}", history), history
+
+
+def run_tool(directory: Path, *command: str | Path) -> str:
+    """Run a program as on the tool's machine, and return its output."""
+    environ = {
+        "HOME": str(directory),
+        "PATH": f"{Path(sys.executable).parent}:{os.defpath}",
+        "LC_ALL": "C.UTF-8",
+        "CONFIGDB_KEYS": "rabbit.password",
+    }
+    process = subprocess.run(command, cwd=directory, env=environ, input="", text=True, capture_output=True, check=False)
+    assert process.returncode == 0, process.stdout + process.stderr
+    return process.stdout

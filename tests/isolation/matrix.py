@@ -26,6 +26,7 @@ from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.configdb.server import routes as configdb_routes
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.infrastructure.keystone.clouds import Cloud
+from configdb_sync.infrastructure.keystone.passwords import log_in
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.web.access import Access
@@ -34,7 +35,7 @@ from configdb_sync.tenant_service import routes as tenant_routes
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.status_page.pages import StatusPage
-from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
+from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions
 from tests.isolation.callers import READ_ROLE
 from tests.operations.status.signing_in import create_cookie
 from tests.support.command_line import CommandLine

@@ -126,7 +126,11 @@ def test_neither_service_lets_a_tenant_write_or_points_to_the_other(tmp_path: Pa
         '"auditor": "rule:helper"\n"helper": "role:auditor"',
         '"admin:get": "rule:operator or tenant:blue"',
         '"admin:get": "(not (domain_id:default))"',
-        *(f'"{rule}": "rule:operator or rule:own_tenant"' for rule in TENANTLESS_RULES),
+        *(
+            f'"{rule}": "rule:operator or rule:own_tenant"'
+            for rule in TENANTLESS_RULES
+            if rule not in ADMIN_WRITE_RULES
+        ),
     ],
 )
 def test_rule_without_effect_is_refused_by_the_command_and_logged_by_a_service(

@@ -1,4 +1,4 @@
-"""Enable or disable the ConfigDB API on a Fuel master, and update the Keystone catalog to match (F7, U5)."""
+"""Enable or disable the APIs for tools and tenants on a Fuel master, and update Keystone to match (F7, U5, U46)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pathlib import Path
 
 from configdb_sync.api.admin.keystone import log_in, register_configdb
 from configdb_sync.api.admin.services import ServiceDefinition, apply_services, enable_preset, remove_preset
+from configdb_sync.api.admin.status_page import PageSetup, relink_status_page
 from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
@@ -17,57 +18,68 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.urls import redact_url
 from configdb_sync.infrastructure.keystone.registration import Registration, list_endpoint_urls, unregister
 from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.operations.services.presets import CONFIGDB_API, list_api_urls, require_api_url
+from configdb_sync.operations.services.presets import (
+    CONFIGDB_API,
+    find_firewall_command,
+    get_endpoint_url,
+    list_api_urls,
+    require_api_url,
+)
 from configdb_sync.operations.services.systemd import ServiceUpdate
+from configdb_sync.operations.services.tool_credentials import get_tool_directory, store_credentials
 
 
 @dataclass(frozen=True)
 class ApiSetup:
-    """The result of enabling or disabling the ConfigDB API.
+    """The result of enabling or disabling the APIs. A URL is None if other machines cannot use that endpoint.
 
     Attributes:
-        update: The changes that were made to the systemd service.
+        page: The changes that were made to the systemd services, and to the links to the status page.
         catalog_error: The error from updating the Keystone catalog, if any.
-        url: The API's URL, or None if the API was not enabled.
-        certificate: The TLS certificate that clients need to verify the server.
-        firewall_command: The command that the operator must run to open the port.
+        configdb_url: The URL of the ConfigDB API.
+        admin_url, public_url: The URLs of the tenant service's endpoints.
+        certificate: The TLS certificate that clients need to verify the tenant service.
+        firewall_command: The command that the operator must run to open the ports for tools.
         unserved_ids: The IDs of the environments that are not available through this API, because they use a different
             ConfigDB server.
     """
 
-    update: ServiceUpdate
+    page: PageSetup
     catalog_error: ConfigDBSyncError | None = None
-    url: str | None = None
+    configdb_url: str | None = None
+    admin_url: str | None = None
+    public_url: str | None = None
     certificate: Path | None = None
     firewall_command: str | None = None
     unserved_ids: Sequence[int] = ()
 
 
 def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> ApiSetup:
-    """Start the built-in ConfigDB server and register it in the Keystone catalog.
+    """Start the built-in ConfigDB server, the tenant service and the watcher, and register ConfigDB in Keystone.
 
-    The server uses TLS and Keystone authentication. It is safe to call this function repeatedly.
+    The servers use TLS and Keystone authentication. It is safe to call this function repeatedly.
 
     Args:
-        listen: The address to listen on, as ``HOST:PORT``.
+        listen: The address of the ConfigDB API, as ``HOST:PORT``. By default, the tenant service uses the same host.
 
     Raises:
-        ConfigDBSyncError: The API cannot be enabled. The service and the catalog are unchanged.
+        ConfigDBSyncError: The APIs cannot be enabled. The services and the catalog are unchanged.
     """
     session = open_service_session()
     earlier_urls = list_api_urls(session.settings, session.master)
-    [update] = enable_preset(CONFIGDB_API, definitions, listen, lambda session: _check_catalog(session, earlier_urls))
-    if update.error is not None:
-        return ApiSetup(update)
-    session = open_service_session()
+    updates = enable_preset(CONFIGDB_API, definitions, listen, lambda session: _check_catalog(session, earlier_urls))
+    session, setup = open_service_session(), ApiSetup(_update_page(updates))
+    running_names = [update.name for update in updates if update.is_enabled and update.error is None]
+    servers = [name for name in ("configdb", "tenants") if name in running_names]
+    setup = replace(setup, firewall_command=find_firewall_command(session.settings, *servers))
+    options = session.settings.services["tenants"]
+    if "tenants" in servers and (admin_url := get_endpoint_url(session.master, options, "admin")):
+        public_url = get_endpoint_url(session.master, options, "public")
+        setup = replace(setup, admin_url=admin_url, public_url=public_url, certificate=Path(options["tls_cert"]))
+    if "configdb" not in servers:
+        return setup
     url = require_api_url(session.settings, session.master)
-    setup = ApiSetup(
-        update,
-        url=f"{url}{NAILGUN_CONFIGDB_PATH}",
-        certificate=Path(session.settings.services[CONFIGDB_API.server]["tls_cert"]),
-        firewall_command=CONFIGDB_API.find_firewall_command(session.settings),
-        unserved_ids=_list_unserved_ids(session),
-    )
+    setup = replace(setup, configdb_url=f"{url}{NAILGUN_CONFIGDB_PATH}", unserved_ids=_list_unserved_ids(session))
     try:
         list(register_configdb(session, Registration(url)))
     except ConfigDBSyncError as error:
@@ -75,23 +87,53 @@ def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None 
     return setup
 
 
-def disable_api(definitions: Mapping[str, ServiceDefinition]) -> ApiSetup:
-    """Stop the server that ``enable_api`` started, and remove it from the Keystone catalog.
+def create_tool_user(setup: ApiSetup, user: str) -> Path:
+    """Create a Keystone user for a tool, and return the directory with its credentials and the certificate.
 
-    The TLS certificate is kept. The server can also be enabled in the settings file. This function does not override
-    that file, so in that case the server keeps running and remains in the catalog. Raises ``SettingsError`` if the
-    settings are invalid.
+    ``setup`` is the result of ``enable_api``. Repeating the call keeps the password, and updates the other contents.
+    An existing user's password is never changed. Raises ``SettingsError`` or ``ConfigDBError``.
+    """
+    session = open_service_session()
+    if setup.admin_url is None or setup.configdb_url is None:
+        raise SettingsError(
+            f"user {user!r} was not created, because other machines cannot use both APIs",
+            hint="both services must run with TLS and Keystone; check the services section of the settings file",
+        )
+    # The servers check a password against their own project.
+    project = log_in(session).cloud.auth.get("project_name")
+    if project is None:
+        raise SettingsError("the services' credentials do not name a project", hint="set login.project_name")
+    certificates = [Path(session.settings.services[name]["tls_cert"]) for name in ("tenants", "configdb")]
+    with store_credentials(user, setup.admin_url, setup.configdb_url, certificates) as password:
+        url = require_api_url(session.settings, session.master)
+        list(register_configdb(session, Registration(url, user=user, password=password, project=project)))
+    return get_tool_directory(user)
+
+
+def disable_api(definitions: Mapping[str, ServiceDefinition]) -> ApiSetup:
+    """Stop the services that ``enable_api`` started, and remove ConfigDB from the Keystone catalog.
+
+    The TLS certificate and the tools' users are kept. A service keeps running if the settings file or ``admin
+    status-page`` also enables it, and ConfigDB then remains in the catalog. Raises ``SettingsError`` if the settings
+    are invalid.
     """
     session = open_service_session()
     urls = list_api_urls(session.settings, session.master)
     remove_preset(CONFIGDB_API, definitions)
-    [update] = apply_services(CONFIGDB_API.select(definitions))
+    updates = apply_services(CONFIGDB_API.select(definitions))
+    setup = ApiSetup(_update_page(updates))
     try:
-        if urls and not update.is_enabled:
+        if urls and not any(update.is_enabled for update in updates if update.name == "configdb"):
             unregister(log_in(session), urls)
     except ConfigDBSyncError as error:
-        return ApiSetup(update, replace(error, hint="remove the endpoints with `openstack endpoint delete`"))
-    return ApiSetup(update)
+        return replace(
+            setup, catalog_error=replace(error, hint="remove the endpoints with `openstack endpoint delete`")
+        )
+    return setup
+
+
+def _update_page(updates: Sequence[ServiceUpdate]) -> PageSetup:
+    return replace(relink_status_page(updates, always=True), updates=updates, firewall_command=None)
 
 
 def _check_catalog(session: Session, earlier_urls: Collection[str]) -> None:

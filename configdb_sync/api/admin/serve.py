@@ -16,7 +16,7 @@ from configdb_sync.configdb.server import app
 from configdb_sync.configdb.server.messages import ServerLimits
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
-from configdb_sync.infrastructure.keystone import clouds
+from configdb_sync.infrastructure.keystone import clouds, passwords
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.bootstrap import open_store
@@ -28,6 +28,7 @@ from configdb_sync.infrastructure.web.access import (
     KeystoneAccess,
     MetricsAccess,
     OpenAccess,
+    PasswordAccess,
     TokenAccess,
     limit_invalid_tokens,
 )
@@ -84,6 +85,17 @@ class ServiceOptions:
         """
         projects = [project.strip() for project in self.operator_projects.split(",")]
         return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}", bulkhead=bulkhead)
+
+    def create_password_access(
+        self, cloud: clouds.Cloud, session: Session, endpoint: str, bulkhead: Bulkhead
+    ) -> Access:
+        """Like ``create_keystone_access``, but also accept the password of a user in the service's project (U46)."""
+
+        def log_in(username: str, password: str) -> str:
+            with bulkhead.take_slot():
+                return passwords.log_in(passwords.build_login(cloud, username, password))
+
+        return PasswordAccess(self.create_keystone_access(cloud, session, endpoint, bulkhead), log_in)
 
     def wrap_operator_access(self, access: Access, session: Session) -> Access:
         """Extend the operators' authentication handler to accept the metrics token and rate-limit invalid tokens."""
@@ -171,7 +183,7 @@ def _build_server_settings(
             access = TokenAccess(token, options.write_role, realm="configdb")
         else:
             bulkhead = options.create_keystone_bulkhead(session)
-            access = options.create_keystone_access(cloud, session, "configdb", bulkhead)
+            access = options.create_password_access(cloud, session, "configdb", bulkhead)
         return options.wrap_operator_access(access, session)
 
     def create_policy() -> Policy:

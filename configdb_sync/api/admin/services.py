@@ -95,7 +95,8 @@ def enable_preset(
         session = open_service_session()
         check_not_overridden(requested, session.settings)
         for status in get_service_statuses(preset.select(definitions)):
-            if status.settings_error is not None:
+            # An optional service may need the server, which is not running yet. `apply_services` checks it afterward.
+            if status.settings_error is not None and status.name in preset.services:
                 raise status.settings_error
         check(session)
     return apply_services(preset.select(definitions))

@@ -15,7 +15,7 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.operations.services.presets import STATUS_PAGE
+from configdb_sync.operations.services.presets import STATUS_PAGE, find_firewall_command, is_page_served_by_api
 from configdb_sync.operations.services.systemd import ServiceUpdate
 
 
@@ -52,25 +52,27 @@ def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str
     return replace(_publish_page(open_service_session()), updates=updates)
 
 
-def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
+def relink_status_page(updates: Iterable[ServiceUpdate], *, always: bool = False) -> PageSetup:
     """Update the Fuel dashboard links if the status page was started, stopped or moved to another address.
 
-    ``updates`` is the result of ``apply_services``. Raises ``SettingsError`` if the settings are invalid.
+    ``updates`` is the result of ``apply_services``. With ``always``, the links are also updated if the page is
+    unchanged, which repairs an earlier failure. Raises ``SettingsError`` if the settings are invalid.
     """
     session = open_service_session()
-    is_changed = any(update.name == "tenants" and update.steps and not update.error for update in updates)
+    is_due = any(update.name == "tenants" and (always or update.steps) and not update.error for update in updates)
     can_link = session.master.read_admin_address() and session.settings.nailgun
-    return _publish_page(session) if is_changed and can_link else PageSetup()
+    return _publish_page(session) if is_due and can_link else PageSetup()
 
 
 def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSetup:
     """Stop the services that ``enable_status_page`` started, and remove the Fuel dashboard links.
 
-    Services that are enabled in the settings file keep running. Raises ``SettingsError`` if the settings are invalid.
+    Services that ``admin api`` or the settings file enables keep running. Raises ``SettingsError`` if the settings are
+    invalid.
     """
     session = open_service_session()
     remove_preset(STATUS_PAGE, definitions)
-    setup = _update_links(session, None)
+    setup = PageSetup() if is_page_served_by_api() else _update_links(session, None)
     return replace(setup, updates=apply_services(STATUS_PAGE.select(definitions)))
 
 
@@ -97,7 +99,7 @@ def _publish_page(session: Session) -> PageSetup:
         setup,
         url=f"{url}/status",
         token_file=None if options.get("auth") == "keystone" else token_file,
-        firewall_command=STATUS_PAGE.find_firewall_command(session.settings),
+        firewall_command=find_firewall_command(session.settings, "tenants"),
     )
 
 

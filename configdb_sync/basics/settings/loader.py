@@ -78,8 +78,8 @@ SERVICES = ("configdb", "tenants", "watch")
 ENABLED_KEY = "enabled"
 """The key in a ``services`` section that enables the service on this machine. The other keys configure the service."""
 
-PRESETS = ("status-page", "api")
-"""The ``admin`` subcommands that save settings for the configdb-sync services.
+PRESETS = ("api", "status-page")
+"""The ``admin`` subcommands that save settings for the configdb-sync services, highest precedence first.
 
 Each subcommand writes a file next to the settings file. For example, ``admin api`` writes ``api.yaml``.
 """
@@ -241,6 +241,12 @@ def read_settings(
             break
     login, login_origins = _merge_login(all_layers)
     return Settings(**fields, origins=origins, login=login, login_origins=login_origins, services=services)
+
+
+def read_service_sections() -> Mapping[str, Mapping[str, Any]]:
+    """Return the ``services`` section of the default settings file, without the presets. Raises ``SettingsError``."""
+    _, services = _load_file(None)
+    return services
 
 
 def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:

@@ -14,7 +14,7 @@ COMMANDS: CommandTable = {
     },
     "Setup": {
         "status-page": ("admin.status_page.status_page", "Enable the status page and drift checks on a Fuel master."),
-        "api": ("admin.configdb_api.api", "Enable the ConfigDB API for other tools on a Fuel master."),
+        "api": ("admin.configdb_api.api", "Enable the APIs for tools and tenants on a Fuel master."),
         "services": ("admin.services.services", "Manage the systemd services on this machine."),
         "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),
         "hiera-backend": ("admin.hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),

@@ -87,10 +87,10 @@ def show_firewall_command(subject: str, firewall_command: str | None) -> None:
         click.echo(f"  {firewall_command}")
 
 
-def show_kept_services(updates: Iterable[ServiceUpdate]) -> None:
-    """List the services that remain enabled after ``--disable`` because the settings file enables them."""
+def show_kept_services(updates: Iterable[ServiceUpdate], other_command: str) -> None:
+    """List the services that remain enabled after ``--disable``."""
     if names := [update.name for update in updates if update.is_enabled]:
-        show_message(f"These services stay on because the settings file enables them: {' and '.join(names)}.")
+        show_message(f"The settings file or {other_command} keeps these services on: {', '.join(names)}.")
 
 
 def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:

@@ -37,7 +37,7 @@ def status_page(*, listen: str | None, disable: bool) -> ExitCode:
         _show_access(setup)
     exit_code = show_setup(setup)
     if disable:
-        show_kept_services(setup.updates)
+        show_kept_services(setup.updates, "`configdb-sync admin api`")
     return exit_code
 
 

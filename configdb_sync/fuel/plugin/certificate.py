@@ -1,4 +1,4 @@
-"""Create the TLS certificate for the ConfigDB API on a Fuel master (U12).
+"""Create the TLS certificate for the APIs on a Fuel master (U12).
 
 The Fuel UI's certificate cannot be reused. It lists the master's IP addresses as DNS names, so clients such as ``curl``
 reject it.
@@ -7,6 +7,7 @@ reject it.
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -22,17 +23,18 @@ _LIFETIME = timedelta(days=3650)
 _MAX_CLOCK_SKEW = timedelta(days=1)
 
 
-def ensure_certificate(directory: Path, host: str, now: datetime) -> tuple[Path, Path]:
-    """Create a self-signed certificate for ``host`` if necessary, and return the certificate and key paths.
+def ensure_certificate(directory: Path, hosts: Sequence[str], now: datetime) -> tuple[Path, Path]:
+    """Create a self-signed certificate for ``hosts`` if necessary, and return the certificate and key paths.
 
-    ``host`` is a host name or IP address. Existing files are reused, because clients keep a copy of the certificate.
+    Each host is a name or an IP address. Existing files are reused, because clients keep a copy of the certificate.
     Raises ``SettingsError`` if the files cannot be written.
     """
-    certificate_path, key_path = directory / f"api-{host}.crt", directory / f"api-{host}.key"
+    name = f"api-{'+'.join(hosts)}"
+    certificate_path, key_path = directory / f"{name}.crt", directory / f"{name}.key"
     if certificate_path.exists() and key_path.exists():
         return certificate_path, key_path
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
-    certificate_pem = _build_certificate(key, host, now).public_bytes(serialization.Encoding.PEM)
+    certificate_pem = _build_certificate(key, hosts, now).public_bytes(serialization.Encoding.PEM)
     key_pem = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
@@ -48,12 +50,13 @@ def ensure_certificate(directory: Path, host: str, now: datetime) -> tuple[Path,
     return certificate_path, key_path
 
 
-def _build_certificate(key: rsa.RSAPrivateKey, host: str, now: datetime) -> x509.Certificate:
+def _build_certificate(key: rsa.RSAPrivateKey, hosts: Sequence[str], now: datetime) -> x509.Certificate:
     """Build a self-signed certificate as ``openssl req -x509`` does, so that old clients accept it as a CA."""
     # Python 2.7 compares an IP address with the DNS names, so an address is listed in both forms.
-    names: list[x509.GeneralName] = [x509.DNSName(host)]
-    with suppress(ValueError):
-        names.append(x509.IPAddress(ipaddress.ip_address(host)))
+    names: list[x509.GeneralName] = list(map(x509.DNSName, hosts))
+    for host in hosts:
+        with suppress(ValueError):
+            names.append(x509.IPAddress(ipaddress.ip_address(host)))
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "ConfigDB")])
     return (
         x509.CertificateBuilder()

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import re
 import subprocess
+from collections.abc import Iterable
 
 _EXTENSION_CHAIN = "ext-filter-input"
 """The iptables chain for custom rules. Fuel's Puppet manifests delete custom rules from ``INPUT``, but not here."""
 
 
-def find_command_to_open(port: int) -> str | None:
-    """Return the shell command that permanently opens a TCP port in the master's firewall.
+def find_command_to_open(ports: Iterable[int]) -> str | None:
+    """Return the shell command that permanently opens TCP ports in the master's firewall.
 
-    Returns None if the port is already open or Fuel's firewall rules are not found.
+    Returns None if all ports are already open or Fuel's firewall rules are not found.
     """
     try:
         rules = subprocess.run(
@@ -24,6 +25,10 @@ def find_command_to_open(port: int) -> str | None:
         ).stdout
     except (OSError, subprocess.SubprocessError):
         return None
-    if _EXTENSION_CHAIN not in rules or re.search(rf"-p tcp .*--dports? (\S+,)?{port}[ ,].*-j ACCEPT", rules):
+    closed_ports = [
+        str(port) for port in ports if not re.search(rf"-p tcp .*--dports? (\S+,)?{port}[ ,].*-j ACCEPT", rules)
+    ]
+    if _EXTENSION_CHAIN not in rules or not closed_ports:
         return None
-    return f"iptables -A {_EXTENSION_CHAIN} -p tcp --dport {port} -j ACCEPT && service iptables save"
+    match = f"-m multiport --dports {','.join(closed_ports)}" if closed_ports[1:] else f"--dport {closed_ports[0]}"
+    return f"iptables -A {_EXTENSION_CHAIN} -p tcp {match} -j ACCEPT && service iptables save"

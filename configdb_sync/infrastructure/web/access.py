@@ -5,6 +5,7 @@ Authorization is left to the policy.
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import hmac
 import io
@@ -21,6 +22,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from cachetools import LRUCache, TLRUCache
 
 from configdb_sync.basics.common.clock import Clock
+from configdb_sync.errors import AccessError, ConfigDBError, SettingsError
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ
@@ -166,6 +168,12 @@ def get_request_token(environ: Environ) -> str | None:
     return next(iter(tokens), None)
 
 
+def _get_basic_credentials(environ: Environ) -> str | None:
+    """Return the encoded credentials in ``Authorization: Basic``. Beside a token, they are meant for a proxy."""
+    scheme, _, credentials = str(environ.get("HTTP_AUTHORIZATION", "")).partition(" ")
+    return credentials.strip() if scheme.lower() == "basic" and get_request_token(environ) is None else None
+
+
 def check_token(environ: Environ, token: str, realm: str = "tenants") -> None:
     """Raise ``HTTPError`` 401 unless the request carries ``token``."""
     request_token = get_request_token(environ)
@@ -233,7 +241,7 @@ def create_rate_limiter(clock: Clock, rate: float, burst_seconds: float = 2) -> 
 
 
 class RateLimitedAccess:
-    """Wraps an authentication method to limit how often an IP address can send invalid tokens. Thread-safe.
+    """Wraps an authentication method to limit how often an IP address can send invalid credentials. Thread-safe.
 
     While an address is over the limit, it can only use tokens that it has used successfully before, so legitimate
     clients keep working. Any other token is rejected without being checked or sent to Keystone.
@@ -247,7 +255,8 @@ class RateLimitedAccess:
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the caller. Raises ``HTTPError`` 429 in addition to the errors of the wrapped method."""
-        address, token = str(environ.get("REMOTE_ADDR") or ""), get_request_token(environ)
+        address = str(environ.get("REMOTE_ADDR") or "")
+        token = get_request_token(environ) or _get_basic_credentials(environ)
         cache_key = (address, _hash_token(token or ""))
         with self._lock:
             was_accepted = cache_key in self._accepted_tokens
@@ -411,6 +420,65 @@ class KeystoneAccess:
     def _build_unauthorized_error(self, problem: str) -> HTTPError:
         challenge = ("WWW-Authenticate", f'Keystone uri="{self._auth_url}"')
         return http_error(401, f"{problem}; send a Keystone token in the X-Auth-Token header", challenge)
+
+
+class PasswordAccess:
+    """Extends Keystone authentication to a user name and password, sent as HTTP Basic credentials (U46). Thread-safe.
+
+    A tool then needs neither a route to Keystone nor its certificate, and never has to renew a token. ``log_in``
+    exchanges the credentials for a token, which is reused for as long as ``inner`` accepts it. Keystone revokes that
+    token when the user is disabled or deleted, or gets a new password.
+
+    The 401 response never asks for Basic credentials. A browser would remember them, and attach them to requests that
+    other sites make.
+    """
+
+    def __init__(self, inner: Access, log_in: Callable[[str, str], str]) -> None:
+        self._inner = inner
+        self._log_in = log_in
+        self._lock = threading.Lock()
+        self._tokens: LRUCache[bytes, str] = LRUCache(_MAX_CACHE_ENTRIES)
+
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
+        """Return the caller, or raise ``HTTPError`` 401 or 503."""
+        credentials = _get_basic_credentials(environ)
+        if credentials is None:
+            return self._inner.authenticate(environ, resource)
+        cache_key = _hash_token(credentials)
+        with self._lock:
+            token = self._tokens.get(cache_key)
+        if token is not None:
+            try:
+                return self._inner.authenticate({"HTTP_X_AUTH_TOKEN": token}, resource)
+            except HTTPError as error:
+                if error.status != 401:
+                    raise
+        token = self._fetch_token(credentials)
+        with self._lock:
+            self._tokens[cache_key] = token
+        return self._inner.authenticate({"HTTP_X_AUTH_TOKEN": token}, resource)
+
+    def _fetch_token(self, credentials: str) -> str:
+        try:
+            return self._log_in(*_decode_basic_credentials(credentials))
+        except (ValueError, AccessError, SettingsError):
+            message = "Keystone rejected this user name and password, or the user has no role in this service's project"
+            raise http_error(401, message, ("WWW-Authenticate", 'Keystone realm="configdb-sync"')) from None
+        except ConfigDBError as error:
+            raise http_error(503, "Keystone is unavailable", ("Retry-After", "5")) from error
+
+
+def _decode_basic_credentials(credentials: str) -> tuple[str, str]:
+    """Return the user name and the password. Raises ``ValueError``."""
+    content = base64.b64decode(credentials, validate=True)
+    try:
+        text = content.decode("utf-8")
+    except UnicodeDecodeError:
+        text = content.decode("latin-1")  # The requests library uses this encoding.
+    username, password = text.split(":", 1)
+    if not (username and password and text.isprintable()):
+        raise ValueError("the credentials are incomplete or contain control characters")
+    return username, password
 
 
 _FORWARDED_KEY = "configdb_sync.forwarded_environs"

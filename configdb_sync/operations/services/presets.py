@@ -6,7 +6,7 @@ settings file is never rewritten, and takes precedence over the presets.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -23,6 +23,12 @@ from configdb_sync.infrastructure.http.listen_address import ListenAddress, pars
 from configdb_sync.infrastructure.http.urls import is_loopback
 
 _T = TypeVar("_T")
+Sections = Mapping[str, Mapping[str, Any]]
+"""The options of several services, by service name."""
+
+_ADDRESS_OPTIONS = {"configdb": ("listen",), "tenants": ("admin", "public")}
+"""The options that contain each server's addresses. The first one is the address for operators."""
+_DEFAULT_PORTS = {"listen": 8082, "admin": 8083, "public": 8084}
 
 
 @dataclass(frozen=True)
@@ -31,74 +37,62 @@ class Preset:
 
     Attributes:
         name: The command name, one of ``settings.loader.PRESETS``.
-        server: The name of the service that listens on the network.
-        address_option: The name of the server option that contains the listen address.
-        get_tls_options: Returns the ``tls_cert`` and ``tls_key`` options for an address.
+        services: The services that the command enables. The first one is the server whose address is ``--listen``.
+        optional_services: Further services that the command enables, unless the settings file disables them.
+        build_sections: Returns the servers' options for the current settings and the ``--listen`` address.
     """
 
     name: str
-    server: str
-    address_option: str
-    default_port: int
-    get_tls_options: Callable[[Master, ListenAddress, datetime], Mapping[str, str]]
-    other_services: tuple[str, ...] = ()
+    services: tuple[str, ...]
+    optional_services: tuple[str, ...]
+    build_sections: Callable[[Settings, Master, str | None, datetime], Sections]
+
+    @property
+    def default_port(self) -> int:
+        """The default port for ``--listen``."""
+        return _DEFAULT_PORTS[_ADDRESS_OPTIONS[self.services[0]][0]]
 
     def select(self, by_service: Mapping[str, _T]) -> dict[str, _T]:
         """Return the entries for this preset's services."""
-        return {name: by_service[name] for name in (self.server, *self.other_services)}
+        return {name: by_service[name] for name in (*self.services, *self.optional_services)}
 
     @contextmanager
-    def store(
-        self, settings: Settings, master: Master, listen: str | None, now: datetime
-    ) -> Iterator[Mapping[str, Mapping[str, Any]]]:
+    def store(self, settings: Settings, master: Master, listen: str | None, now: datetime) -> Iterator[Sections]:
         """Write the preset file, and yield the options that the operator explicitly requested.
 
         If the ``with`` block raises an exception, the previous preset is restored. ``listen`` has the form
-        ``HOST:PORT``. Raises ``SettingsError`` if the server cannot be configured.
+        ``HOST:PORT``. Raises ``SettingsError`` if a server cannot be configured.
         """
-        requested: dict[str, dict[str, Any]] = {
-            name: {ENABLED_KEY: True} for name in (self.server, *self.other_services)
-        }
+        requested: dict[str, dict[str, Any]] = {name: {ENABLED_KEY: True} for name in self.services}
         if listen is not None:
-            requested[self.server][self.address_option] = parse_listen_address(listen).format()
-        previous = read_preset(self.name)
-        options = self._build_server_options(settings, master, previous.get(self.server, {}), listen, now)
-        write_preset(self.name, requested | {self.server: {**options, **requested[self.server]}})
+            server = self.services[0]
+            requested[server][_ADDRESS_OPTIONS[server][0]] = parse_listen_address(listen).format()
+        previous, sections = read_preset(self.name), self.build_sections(settings, master, listen, now)
+        write_preset(
+            self.name,
+            {
+                name: {**sections.get(name, {}), ENABLED_KEY: True, **requested.get(name, {})}
+                for name in (*self.services, *self.optional_services)
+            },
+        )
         try:
             yield requested
         except BaseException:
             write_preset(self.name, previous)
             raise
 
-    def find_firewall_command(self, settings: Settings) -> str | None:
-        """Return the shell command that opens the server's port, or None if the port need not be opened."""
-        listen = settings.services.get(self.server, {}).get(self.address_option)
-        address = parse_listen_address(listen) if listen else None
-        return None if address is None or address.is_loopback else find_command_to_open(address.port)
 
-    def _build_server_options(
-        self, settings: Settings, master: Master, previous: Mapping[str, Any], listen: str | None, now: datetime
-    ) -> Mapping[str, Any]:
-        """Build server options for TLS and Keystone authentication. The host defaults to the Fuel UI's address."""
-        current = settings.services.get(self.server, {})
-        # Do not reconfigure a server that the operator set up manually. Its clients rely on its address and
-        # authentication method.
-        if current.get(ENABLED_KEY) and "auth" not in previous:
-            return previous
-        admin_address = master.read_admin_address()
-        if admin_address is None:
-            raise SettingsError(
-                "this command must run as root on a Fuel master",
-                hint=f"elsewhere, use the command 'serve {self.server}'",
-            )
-        if not settings.has_credentials:
-            raise build_no_credentials_error()
-        default = previous.get(self.address_option, f"{admin_address}:{self.default_port}")
-        address = parse_listen_address(str(listen or current.get(self.address_option) or default))
-        return {self.address_option: default, "auth": "keystone", **self.get_tls_options(master, address, now)}
+def find_firewall_command(settings: Settings, *servers: str) -> str | None:
+    """Return the shell command that opens the servers' ports for operators, or None if none needs to be opened.
+
+    The public endpoint is left out, because its port must be opened only to the tenants' network.
+    """
+    addresses = (_get_address(settings.services.get(name, {}), _ADDRESS_OPTIONS[name][0]) for name in servers)
+    ports = [address.port for address in addresses if address is not None and not address.is_loopback]
+    return find_command_to_open(ports) if ports else None
 
 
-def check_not_overridden(requested: Mapping[str, Mapping[str, Any]], settings: Settings) -> None:
+def check_not_overridden(requested: Sections, settings: Settings) -> None:
     """Raise ``SettingsError`` if the settings file overrides an option that the operator just requested."""
     for service, options in requested.items():
         for name, value in options.items():
@@ -109,10 +103,90 @@ def check_not_overridden(requested: Mapping[str, Mapping[str, Any]], settings: S
                 )
 
 
-def _get_page_tls_options(master: Master, _address: ListenAddress, _now: datetime) -> dict[str, str]:
-    """Return TLS options that reuse the Fuel UI's certificate, which users' browsers already accept."""
+def is_page_served_by_api() -> bool:
+    """Return whether ``admin api`` has enabled the tenant service, which includes the status page."""
+    return "tenants" in read_preset(CONFIGDB_API.name)
+
+
+def _build_page_sections(settings: Settings, master: Master, listen: str | None, _now: datetime) -> Sections:
+    """Configure the status page with the Fuel UI's certificate, which users' browsers already accept."""
+    previous = read_preset(STATUS_PAGE.name).get("tenants", {})
+    if _is_configured_manually(settings, "tenants"):
+        return {"tenants": previous}
+    if listen is not None and is_page_served_by_api():
+        raise SettingsError(
+            "`configdb-sync admin api` has chosen the page's address",
+            hint="set services.tenants.admin in the settings file, and run that command again",
+        )
+    admin_address = _require_master(settings, master, "tenants")
     certificate = master.root / MASTER_CERTIFICATE.relative_to("/")
-    return {"tls_cert": str(certificate), "tls_key": str(certificate.with_suffix(".key"))}
+    options = {
+        "admin": previous.get("admin", f"{admin_address}:{_DEFAULT_PORTS['admin']}"),
+        "auth": "keystone",
+        "tls_cert": str(certificate),
+        "tls_key": str(certificate.with_suffix(".key")),
+    }
+    return {"tenants": options}
+
+
+def _build_api_sections(settings: Settings, master: Master, listen: str | None, now: datetime) -> Sections:
+    """Configure both servers with Keystone authentication and a certificate that clients can verify."""
+    sections = {name: dict(options) for name, options in read_preset(CONFIGDB_API.name).items()}
+    if not _is_configured_manually(settings, "configdb"):
+        admin_address = _require_master(settings, master, "configdb")
+        default = sections.get("configdb", {}).get("listen", f"{admin_address}:{_DEFAULT_PORTS['listen']}")
+        address = listen or settings.services.get("configdb", {}).get("listen") or default
+        sections["configdb"] = {"listen": default, **_build_secure_options(master, [address], now)}
+    if not _is_configured_manually(settings, "tenants"):
+        sections["tenants"] = _build_tenants_options(settings, master, sections.get("tenants", {}), listen, now)
+    return sections
+
+
+def _build_tenants_options(
+    settings: Settings, master: Master, previous: Mapping[str, Any], listen: str | None, now: datetime
+) -> dict[str, Any]:
+    """Configure both endpoints of the tenant service. They keep their addresses, unless ``listen`` gives a new host."""
+    admin_address = _require_master(settings, master, "tenants")
+    host = admin_address if listen is None else parse_listen_address(listen).host
+    earlier = {} if listen else {**read_preset(STATUS_PAGE.name).get("tenants", {}), **previous}
+    options: dict[str, Any] = {
+        name: earlier.get(name, ListenAddress(host, _DEFAULT_PORTS[name]).format())
+        for name in _ADDRESS_OPTIONS["tenants"]
+    }
+    operator_options = loader.read_service_sections().get("tenants", {})
+    addresses = [operator_options.get(name) or address for name, address in options.items()]
+    # A public endpoint that the operator set up earlier keeps its authentication method.
+    if "tenant_tokens" in previous or "public" not in operator_options:
+        options["tenant_tokens"] = True
+    return options | _build_secure_options(master, addresses, now)
+
+
+def _is_configured_manually(settings: Settings, server: str) -> bool:
+    """Return whether the operator set up a server without a preset. Its clients rely on its current options."""
+    has_preset = any("auth" in read_preset(name).get(server, {}) for name in loader.PRESETS)
+    return bool(settings.services.get(server, {}).get(ENABLED_KEY)) and not has_preset
+
+
+def _require_master(settings: Settings, master: Master, server: str) -> str:
+    """Return the master's admin address. Raises ``SettingsError`` if the server could not use its Keystone."""
+    admin_address = master.read_admin_address()
+    if admin_address is None:
+        raise SettingsError(
+            "this command must run as root on a Fuel master", hint=f"elsewhere, use the command 'serve {server}'"
+        )
+    if not settings.has_credentials:
+        raise build_no_credentials_error()
+    return admin_address
+
+
+def _build_secure_options(master: Master, addresses: Iterable[object], now: datetime) -> dict[str, Any]:
+    """Return the options for Keystone, and for TLS with a certificate that is valid for all ``addresses``."""
+    hosts = list(dict.fromkeys(_get_client_host(master, parse_listen_address(str(address))) for address in addresses))
+    for host in hosts:
+        # Validate the host, because it becomes part of a file name.
+        parsers.parse_setting("the address", "listen", host, parsers.parse_host)
+    certificate, key = ensure_certificate(loader.DEFAULT_FILE.parent, hosts, now)
+    return {"auth": "keystone", "tls_cert": str(certificate), "tls_key": str(key)}
 
 
 def _get_client_host(master: Master, address: ListenAddress) -> str:
@@ -121,16 +195,8 @@ def _get_client_host(master: Master, address: ListenAddress) -> str:
     return (master.read_admin_address() or "localhost") if is_wildcard else address.host
 
 
-def _get_api_tls_options(master: Master, address: ListenAddress, now: datetime) -> dict[str, str]:
-    host = _get_client_host(master, address)
-    # Validate the host, because it becomes part of a file name.
-    parsers.parse_setting("the address", "listen", host, parsers.parse_host)
-    certificate, key = ensure_certificate(loader.DEFAULT_FILE.parent, host, now)
-    return {"tls_cert": str(certificate), "tls_key": str(key)}
-
-
-STATUS_PAGE = Preset("status-page", "tenants", "admin", 8083, _get_page_tls_options, other_services=("watch",))
-CONFIGDB_API = Preset("api", "configdb", "listen", 8082, _get_api_tls_options)
+STATUS_PAGE = Preset("status-page", ("tenants", "watch"), (), _build_page_sections)
+CONFIGDB_API = Preset("api", ("configdb",), ("tenants", "watch"), _build_api_sections)
 
 
 def require_api_url(settings: Settings, master: Master) -> str:
@@ -138,7 +204,7 @@ def require_api_url(settings: Settings, master: Master) -> str:
 
     Raises ``SettingsError`` if the URL cannot be determined from the settings.
     """
-    url = _get_api_url(master, settings.services[CONFIGDB_API.server])
+    url = get_endpoint_url(master, settings.services["configdb"], "listen")
     if url is None:
         raise SettingsError(
             "the API needs Keystone authentication and a fixed HTTPS address that other machines can reach",
@@ -155,13 +221,18 @@ def list_api_urls(settings: Settings, master: Master) -> set[str]:
     settings. They differ if the operator has since changed the address in the settings file.
     """
     sources = (settings.services, read_preset(CONFIGDB_API.name))
-    return {url for sections in sources if (url := _get_api_url(master, sections.get(CONFIGDB_API.server, {})))}
+    urls = (get_endpoint_url(master, sections.get("configdb", {}), "listen") for sections in sources)
+    return set(filter(None, urls))
 
 
-def _get_api_url(master: Master, options: Mapping[str, Any]) -> str | None:
-    """Return the server's URL, or None if remote clients cannot use it with HTTPS and Keystone authentication."""
-    if not (options.get("listen") and options.get("tls_cert") and options.get("auth") == "keystone"):
+def get_endpoint_url(master: Master, options: Mapping[str, Any], address_option: str) -> str | None:
+    """Return the URL of a server's endpoint, or None if remote clients cannot use it with HTTPS and Keystone."""
+    address = _get_address(options, address_option)
+    if address is None or not options.get("tls_cert") or options.get("auth") != "keystone":
         return None
-    address = parse_listen_address(str(options["listen"]))
     url = f"https://{replace(address, host=_get_client_host(master, address)).format()}"
     return url if address.port and not is_loopback(url) else None
+
+
+def _get_address(options: Mapping[str, Any], name: str) -> ListenAddress | None:
+    return parse_listen_address(str(options[name])) if options.get(name) else None

@@ -16,7 +16,7 @@ import hmac
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Protocol
 
 import msgspec
 from cryptography.fernet import Fernet, InvalidToken
@@ -24,8 +24,8 @@ from itsdangerous import BadData, Signer, base64_decode, base64_encode
 
 from configdb_sync.basics.common.clock import generate_message_id
 from configdb_sync.errors import AccessError, ConfigDBSyncError, SettingsError
-from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone.clouds import MASTER_DOMAIN, Cloud, Domain
+from configdb_sync.infrastructure.keystone.passwords import build_login
 from configdb_sync.infrastructure.web.access import Access, Caller, TokenAccess
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 
@@ -176,18 +176,11 @@ class KeystoneSessions(Sessions):
         """Log in to Keystone and return the encrypted token."""
         domain_name = form.get("domain", "").strip()
         domain = Domain("name", domain_name) if domain_name else self.cloud.user_domain
-        environ = {
-            "OS_AUTH_URL": self.cloud.auth["auth_url"],
-            "OS_USERNAME": form.get("username", ""),
-            "OS_PASSWORD": form.get("password", ""),
-            "OS_PROJECT_NAME": form.get("project", "").strip(),
-            f"OS_USER_DOMAIN_{domain.attribute.upper()}": domain.value,
-            f"OS_PROJECT_DOMAIN_{domain.attribute.upper()}": domain.value,
-            "OS_CACERT": "" if self.cloud.ca_file is None else str(self.cloud.ca_file),
-            "OS_INSECURE": "true" if self.cloud.insecure else "",
-        }
+        environ = build_login(
+            self.cloud, form.get("username", ""), form.get("password", ""), form.get("project", "").strip(), domain
+        )
         try:
-            token = self.log_in({name: value for name, value in environ.items() if value})
+            token = self.log_in(environ)
         except (AccessError, SettingsError):
             raise build_unauthorized_error(f"Keystone rejected this user, password or project in {domain}") from None
         except ConfigDBSyncError as error:
@@ -228,20 +221,3 @@ class KeystoneSessions(Sessions):
         # The digests of masked values use this secret as the HMAC key. Pass the secret as the HMAC message here, so
         # that no such digest can equal the encryption key.
         return Fernet(base64.urlsafe_b64encode(hmac.digest(b"status page", self.secret_key, "sha256")))
-
-
-def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> Any:
-    # Imported here because keystoneauth is slow to load and only needed with Keystone.
-    from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
-
-    return create_keystone_session(environ, limits=limits)
-
-
-def log_in(environ: Mapping[str, str]) -> str:
-    """Return a Keystone token for the credentials in ``OS_*`` variables."""
-    return str(_create_login(environ, TransferLimits(read=10.0, total=20.0)).get_token())
-
-
-def revoke(environ: Mapping[str, str], token: str) -> None:
-    """Revoke a token in the Keystone that the ``OS_*`` variables point to."""
-    _create_login(environ, TransferLimits(read=5.0, total=10.0)).revoke(token)

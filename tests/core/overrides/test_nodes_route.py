@@ -127,13 +127,13 @@ def test_unchanged_poll_reads_no_document(cloud: Cloud, api: AdminEndpoint, monk
     assert api.get(f"{URL}?key=workers", if_none_match=etag).status == 304
 
 
-CHANGES: dict[str, Callable[[Cloud], object]] = {
-    "rule": lambda cloud: cloud.env.overrides.set("workers", 4, node=2),
-    "raw override": lambda cloud: cloud.put_overrides(2, "astute", {"workers": 4}),
-    "value from Fuel": lambda cloud: (cloud.rewrite(2, workers=4), cloud.sync()),
-    "new node": lambda cloud: (cloud.add_node(3), cloud.sync()),
-    "node that a sync did not find": lambda cloud: (cloud.remove_node(2), cloud.sync()),
-    "node that Fuel removed": lambda cloud: mark_as_removed(cloud, "2"),
+CHANGES: dict[str, tuple[Callable[[Cloud], object], ...]] = {
+    "rule": (lambda cloud: cloud.env.overrides.set("workers", 4, node=2),),
+    "raw override": (lambda cloud: cloud.put_overrides(2, "astute", {"workers": 4}),),
+    "value from Fuel": (lambda cloud: cloud.rewrite(2, workers=4), Cloud.sync),
+    "new node": (lambda cloud: cloud.add_node(3), Cloud.sync),
+    "node that a sync did not find": (lambda cloud: cloud.remove_node(2), Cloud.sync),
+    "node that Fuel removed": (lambda cloud: mark_as_removed(cloud, "2"),),
 }
 
 
@@ -143,7 +143,8 @@ CHANGES: dict[str, Callable[[Cloud], object]] = {
 def test_poll_sees_every_kind_of_change(cloud: Cloud, api: AdminEndpoint, change: str) -> None:
     before = api.get(f"{URL}?key=workers")
     assert api.get(f"{URL}?key=workers", if_none_match=before.etag).status == 304
-    CHANGES[change](cloud)
+    for step in CHANGES[change]:
+        step(cloud)
     after = api.get(f"{URL}?key=workers", if_none_match=before.etag)
     assert (after.status, after.body != before.body) == (200, True)
 

@@ -1,0 +1,54 @@
+"""Log in to a service's Keystone with the password that one of its clients has sent (T12, U46)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.infrastructure.keystone.clouds import Cloud, Domain
+
+if TYPE_CHECKING:
+    from configdb_sync.infrastructure.keystone.authentication import KeystoneSession
+
+
+def build_login(
+    cloud: Cloud, username: str, password: str, project: str | None = None, domain: Domain | None = None
+) -> dict[str, str]:
+    """Return the ``OS_*`` variables with which a user logs in to the Keystone of ``cloud``.
+
+    ``project`` is a name, and ``domain`` contains both the user and the project. They default to those of ``cloud``.
+    """
+    user_domain, project_domain = domain or cloud.user_domain, domain or cloud.project_domain
+    environ = {
+        "OS_AUTH_URL": cloud.auth["auth_url"],
+        "OS_USERNAME": username,
+        "OS_PASSWORD": password,
+        "OS_PROJECT_NAME": cloud.auth.get("project_name") if project is None else project,
+        "OS_PROJECT_ID": cloud.auth.get("project_id") if project is None else None,
+        f"OS_USER_DOMAIN_{user_domain.attribute.upper()}": user_domain.value,
+        f"OS_PROJECT_DOMAIN_{project_domain.attribute.upper()}": project_domain.value,
+        "OS_CACERT": None if cloud.ca_file is None else str(cloud.ca_file),
+        "OS_INSECURE": "true" if cloud.insecure else None,
+    }
+    return {name: value for name, value in environ.items() if value}
+
+
+def log_in(environ: Mapping[str, str]) -> str:
+    """Return a Keystone token for the credentials in ``OS_*`` variables.
+
+    Raises ``AccessError`` or ``SettingsError`` if they are wrong, and another ``ConfigDBError`` if Keystone fails.
+    """
+    return _create_login(environ, TransferLimits(read=10.0, total=20.0)).get_token()
+
+
+def revoke(environ: Mapping[str, str], token: str) -> None:
+    """Revoke a token in the Keystone that the ``OS_*`` variables point to."""
+    _create_login(environ, TransferLimits(read=5.0, total=10.0)).revoke(token)
+
+
+def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> KeystoneSession:
+    # Imported here because keystoneauth is slow to load and only needed with Keystone.
+    from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
+
+    return create_keystone_session(environ, limits=limits)
