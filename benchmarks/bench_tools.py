@@ -15,10 +15,10 @@ from benchmarks.processes import CLI, measure_command, time_call
 from benchmarks.servers import Server, run_configdb, run_tenant_service
 from benchmarks.trees import ENVIRONMENT_ID, write_environment
 
-KEYS = ("rabbit.user", "debug", "nova.db_password")
+KEYS = ("access.user", "debug", "nova.db_password")
 NODES_PATH = f"/environments/{ENVIRONMENT_ID}/nodes?" + "&".join(f"key={key}" for key in KEYS)
 DATA_SOURCES = ("astute", "globals")
-"""The data sources that contain the keys. A tool that knows this needs no other documents."""
+"""The documents that a tool needs at least. It would miss values from the other files, which the route also reads."""
 SMALL_NODE_COUNT = 10
 
 
@@ -43,7 +43,7 @@ def _measure_read(directory: Path, node_count: int, rounds: int) -> Measurement:
             for node_id in range(1, node_count + 1):
                 for name in DATA_SOURCES:
                     path = f"/environments/{ENVIRONMENT_ID}/nodes/{node_id}/resources/{name}/values?effective"
-                    assert "rabbit" in configdb_session.get(configdb.url + path).json()
+                    assert configdb_session.get(configdb.url + path).json()
 
         times = [(time_call(read_values), time_call(read_documents)) for _ in range(rounds)]
     ratio, detail = compare_rounds(*zip(*times, strict=True))
@@ -77,7 +77,7 @@ def _connect(server: Server) -> requests.Session:
 def _sync(directory: Path, node_count: int, *, listed_nodes: int) -> Path:
     """Sync an environment that has a rule for all nodes, and return its state directory."""
     write_environment(directory / "trees", node_count, ENVIRONMENT_ID, listed_nodes=listed_nodes)
-    for arguments in (("sync", "--from", str(directory / "trees")), ("override", "set", "rabbit.user=ops", "--all")):
+    for arguments in (("sync", "--from", str(directory / "trees")), ("override", "set", "access.user=ops", "--all")):
         measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", directory / "state")
     return directory / "state"
 

@@ -3,15 +3,26 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
+from typing import Any
 
-from sqlalchemy import Connection, func, select
+from sqlalchemy import Connection, Row, func, select
 
 from configdb_sync.configdb.server.api_types import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
 from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.configdb.server.schema import documents, versions
+from configdb_sync.infrastructure.store.database import read_commit_stamp
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
+
+_TOTALS_KEY = "revision_totals"
+_SELECT_TOTALS = select(
+    documents.c.definition_id,
+    func.sum(documents.c.values_version + documents.c.overrides_version),
+    func.max(documents.c.values_version_id),
+    func.max(documents.c.overrides_version_id),
+).group_by(documents.c.definition_id)
 
 
 def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
@@ -26,18 +37,11 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     if run_id is not None and not run_id.isprintable():
         raise http_error(400, f"'run' must be the ID of a run, not {run_id[:40]!r}")
     in_environment = documents.c.environment_id == environment_id
-    totals = select(
-        documents.c.definition_id,
-        func.sum(documents.c.values_version + documents.c.overrides_version),
-        func.max(documents.c.values_version_id),
-        func.max(documents.c.overrides_version_id),
-    )
-    totals = totals.where(in_environment).group_by(documents.c.definition_id)
 
     def fetch_revision(connection: Connection) -> RevisionResponse:
         get_environment(connection, environment_id)
         writes, last_write, definitions = 0, 0, {}
-        for definition_id, write_count, last_values_id, last_overrides_id in connection.execute(totals):
+        for definition_id, write_count, last_values_id, last_overrides_id in _read_totals(connection, environment_id):
             last_id = max(last_values_id or 0, last_overrides_id or 0)
             definitions[definition_id] = f"{write_count}.{last_id}"
             writes, last_write = writes + int(write_count), max(last_write, last_id)
@@ -49,3 +53,21 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
         return RevisionResponse(writes, last_write, own_writes, definitions)
 
     return json_response(request.query(fetch_revision))
+
+
+def _read_totals(connection: Connection, environment_id: int) -> Sequence[Row[Any]]:
+    """Return each definition's ID, its number of writes, and the IDs of its last values and overrides versions.
+
+    The query visits every document, which is too slow for tools that poll a large environment. Each connection
+    therefore keeps the result until anything is committed to the database.
+    """
+    stamp = read_commit_stamp(connection)
+    cached_stamp, totals_by_environment = connection.info.get(_TOTALS_KEY, (None, {}))
+    if stamp != cached_stamp:
+        totals_by_environment = {}
+        connection.info[_TOTALS_KEY] = stamp, totals_by_environment
+    if environment_id not in totals_by_environment:
+        query = _SELECT_TOTALS.where(documents.c.environment_id == environment_id)
+        totals_by_environment[environment_id] = connection.execute(query).all()
+    totals: Sequence[Row[Any]] = totals_by_environment[environment_id]
+    return totals

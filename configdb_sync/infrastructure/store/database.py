@@ -73,6 +73,14 @@ def _build_token_statement(lock_statement: sa.Select[Any] | None) -> sa.Executab
     return _INSERT_TOKEN if lock_statement is None else lock_statement.add_cte(_INSERT_TOKEN.cte("commit_token"))
 
 
+def read_commit_stamp(connection: Connection) -> object:
+    """Return a value that changes whenever anyone commits a change. Compare only stamps of the same connection."""
+    if connection.dialect.name == "sqlite":
+        # The data version covers only the commits of other connections.
+        return connection.exec_driver_sql("SELECT data_version, total_changes() FROM pragma_data_version").one()
+    return connection.exec_driver_sql("SELECT txid_current_snapshot()::text").scalar_one()
+
+
 def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
     """Return the dialect's ``insert`` function, which supports ``on_conflict_do_nothing``."""
     if dialect != "postgresql":

@@ -6,10 +6,11 @@ from typing import Any
 
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from sqlalchemy import event
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, hash_document
 from configdb_sync.configdb.client import level_merge
-from tests.configdb.server.conftest import WITH_ENCRYPTION_TOO
+from tests.configdb.server.conftest import WITH_ENCRYPTION_TOO, MakeServer
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api
 
 pytestmark = WITH_ENCRYPTION_TOO
@@ -115,3 +116,24 @@ def test_overrides_are_listed_with_their_latest_change(server: Api) -> None:
         "time": node["time"],
     }
     assert server.get("/environments/9/overrides").status_code == 404
+
+
+def test_revision_is_computed_again_only_after_a_commit(server: Api, make_server: MakeServer) -> None:
+    """U46: a poll is cheap, but never misses a change by this server or another one."""
+    other_server, statements, revisions = make_server(), list[str](), []
+    event.listen(server.application.database._engine, "before_cursor_execute", lambda *args: statements.append(args[2]))
+    for change in (
+        lambda: server.request_ok("PUT", NODE + "/values", {"a": 1}),
+        lambda: server.request_ok("PUT", NODE + "/values", {"a": 2}),
+        lambda: other_server.request_ok("PUT", NODE + "/overrides", {"a": 3}),
+        lambda: other_server.request_ok("PUT", "/environments/5", {"hierarchy_levels": ["cluster"]}),
+    ):
+        change()
+        revisions.append(server.get("/environments/5/revision").data)
+    assert len(set(revisions)) == len(revisions)
+    # PostgreSQL's stamp also changes when another test commits to the same cluster.
+    if server.application.database.dialect == "sqlite":
+        statements.clear()
+        assert server.get("/environments/5/revision").data == revisions[-1]
+        assert statements
+        assert not any("GROUP BY" in statement for statement in statements)
