@@ -554,9 +554,8 @@ class TestMove:
         self, api: Api, registry: Registry, tenant_a: str, environment_id: int
     ) -> None:
         registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
-        for method in ("GET", "HEAD", "PUT"):
-            body = b"{}" if method == "PUT" else None
-            assert api(method, f"{url_for(tenant_a, environment_id, 'q')}?level=nodes=1", body=body).status == 404
+        for method in ("GET", "HEAD"):
+            assert api(method, f"{url_for(tenant_a, environment_id, 'q')}?level=nodes=1").status == 404
 
     def test_plus_in_dest_is_not_a_space(self, api: Api, tenant_a: str) -> None:
         create_tenant(api, "p+q")

@@ -11,15 +11,17 @@ import pytest
 
 from configdb_sync.tenants.errors import TenantNotDeletedError
 from tests.peers import schemathesis
+from tests.support.command_line import CommandLine
+from tests.support.fixtures import ROOT
 from tests.tenants.support import CHANGE_INFO, Api, run_service
 
 TIMEOUT_SECONDS = 900
 # Some rules cannot be expressed in a schema: dest must be another tenant, a name must not end in action/move, its
-# slashes are not encoded, a level may appear only once, and a lookup needs a valid node name and key.
+# slashes are not encoded, a level may appear only once, and lookups and rules need valid nodes and keys.
 _REJECTION_STATUSES = '"401", "403", "404", "409", "410", "412", "501", "503"'
 _SETTINGS = f"""
 [[operations]]
-include-path-regex = "(/action/move|/lookup|/[{{]dataSource[}}])$"
+include-path-regex = "(/action/move|/lookup|/nodes|/[{{](dataSource|name)[}}])$"
 checks.positive_data_acceptance.expected-statuses = ["2xx", "3xx", "400", {_REJECTION_STATUSES}]
 
 # Any other method than GET is a request for a tenant with an empty ID, which gets 400.
@@ -35,15 +37,15 @@ expected-statuses = ["2xx", "3xx", {_REJECTION_STATUSES}]
 """
 
 
-def run_schemathesis(api: Api, directory: Path, examples: int) -> None:
-    (directory / "schemathesis.toml").write_text(_SETTINGS)
+def run_schemathesis(api: Api, directory: Path, examples: int, *options: str, settings: str = "") -> None:
+    (directory / "schemathesis.toml").write_text(_SETTINGS + settings)
     base = f"http://127.0.0.1:{api.port}"
     # All checks are enabled by default. Passing `--checks all` would also enable the one that the settings disable.
     process = subprocess.run(
         [
             *(schemathesis.install(), "--config-file", directory / "schemathesis.toml", "run", f"{base}/openapi.json"),
             *("--header", f"X-Auth-Token: {api.token}", "--generation-deterministic", "--no-color"),
-            *("--phases", "examples,coverage,fuzzing", "--max-examples", str(examples)),
+            *("--phases", "examples,coverage,fuzzing", "--max-examples", str(examples), *options),
         ],
         cwd=directory,
         env={**os.environ, "HOME": str(directory)},
@@ -71,3 +73,13 @@ def test_responses_match_the_openapi_document(tmp_path: Path) -> None:
             registry.recover(CHANGE_INFO, "0")
         registry.register(CHANGE_INFO, "0", 10, {"0": None, "1": None})
         run_schemathesis(service.connect_as_user("0"), tmp_path, 20)
+
+
+@pytest.mark.long
+@pytest.mark.needs("schemathesis")
+def test_routes_for_tools_match_the_openapi_document(cli: CommandLine, tmp_path: Path) -> None:
+    """U46. The environment is fixed, so that the requests reach the rules and the nodes of a synced cloud."""
+    assert cli("sync", "--from", ROOT / "examples/small-cloud").code == 0
+    paths = ("--include-path-regex", "^/environments/[^/]+/(rules|nodes$)")
+    with run_service(cli.state, "--drivers", "none") as service:
+        run_schemathesis(service.admin, tmp_path, 300, *paths, settings='[parameters]\n"path.environment" = "1"\n')

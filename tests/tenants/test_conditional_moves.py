@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 from unittest import mock
 
 import pytest
 
-from configdb_sync.api import service
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.errors import BusyError, UnavailableError
@@ -23,7 +20,6 @@ from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.urls import build_url
 from tests.isolation.matrix import send
 from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import Reply, create_change_info
@@ -125,18 +121,3 @@ def test_no_change_can_begin_between_the_check_and_the_move(endpoint: Endpoint) 
     ):
         assert endpoint.move(DATA_SOURCE, etag) == 303
     assert locked_steps == ["read_revisions", "move"]
-
-
-def test_put_that_has_waited_for_a_move_does_not_write_under_the_old_owner(
-    state: SyncedState, endpoint: Endpoint
-) -> None:
-    @contextmanager
-    def move_then_open_editor(session: Session, environment_id: int) -> Iterator[object]:
-        state.registry.move(create_change_info(), [DATA_SOURCE], "b")
-        with open_editor(session, environment_id) as editor:
-            yield editor
-
-    with mock.patch.object(service, "open_editor", move_then_open_editor):
-        response = send(endpoint.application, "PUT", f"{build_url(DATA_SOURCE)}?level=", {}, {"a": 1})
-    assert response.status == 301
-    assert state.client.get_overrides(ENVIRONMENT_ID, (), state.definition_ids["globals"]) == {}

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from sqlalchemy import Connection, Row, func, select
+from sqlalchemy import Connection, func, select
 
 from configdb_sync.configdb.server.api_types import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
@@ -55,7 +55,7 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     return json_response(request.query(fetch_revision))
 
 
-def _read_totals(connection: Connection, environment_id: int) -> Sequence[Row[Any]]:
+def _read_totals(connection: Connection, environment_id: int) -> Sequence[Sequence[Any]]:
     """Return each definition's ID, its number of writes, and the IDs of its last values and overrides versions.
 
     The query visits every document, which is too slow for tools that poll a large environment. Each connection
@@ -69,5 +69,5 @@ def _read_totals(connection: Connection, environment_id: int) -> Sequence[Row[An
     if environment_id not in totals_by_environment:
         query = _SELECT_TOTALS.where(documents.c.environment_id == environment_id)
         totals_by_environment[environment_id] = connection.execute(query).all()
-    totals: Sequence[Row[Any]] = totals_by_environment[environment_id]
+    totals: Sequence[Sequence[Any]] = totals_by_environment[environment_id]
     return totals

@@ -122,13 +122,13 @@ def test_revision_is_computed_again_only_after_a_commit(server: Api, make_server
     """U46: a poll is cheap, but never misses a change by this server or another one."""
     other_server, statements, revisions = make_server(), list[str](), []
     event.listen(server.application.database._engine, "before_cursor_execute", lambda *args: statements.append(args[2]))
-    for change in (
-        lambda: server.request_ok("PUT", NODE + "/values", {"a": 1}),
-        lambda: server.request_ok("PUT", NODE + "/values", {"a": 2}),
-        lambda: other_server.request_ok("PUT", NODE + "/overrides", {"a": 3}),
-        lambda: other_server.request_ok("PUT", "/environments/5", {"hierarchy_levels": ["cluster"]}),
+    for writer, path, body in (
+        (server, NODE + "/values", {"a": 1}),
+        (server, NODE + "/values", {"a": 2}),
+        (other_server, NODE + "/overrides", {"a": 3}),
+        (other_server, "/environments/5", {"hierarchy_levels": ["cluster"]}),
     ):
-        change()
+        writer.request_ok("PUT", path, body)
         revisions.append(server.get("/environments/5/revision").data)
     assert len(set(revisions)) == len(revisions)
     # PostgreSQL's stamp also changes when another test commits to the same cluster.
