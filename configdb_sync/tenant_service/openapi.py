@@ -18,6 +18,7 @@ from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 from configdb_sync.tenant_service.messages import MASKED_FIELD
+from configdb_sync.tenant_service.parameters import find_repeatable_fields
 from configdb_sync.tenant_service.representations import ErrorBody
 from configdb_sync.tenant_service.routing import ENVIRONMENT_PATTERN, Request, Route, Router
 from configdb_sync.tenants.parameters import TENANT_ID_RULES, Query, TenantId
@@ -126,6 +127,8 @@ def _build_operation(route: Route, schemas: _Schemas, *, public: bool) -> JsonOb
     responses = {status: _build_success_response(route, status, schemas) for status in route.responses}
     if route.is_conditional and route.method == "GET":
         responses[304] = _build_response(304)
+    if find_repeatable_fields(route.query):
+        responses[414] = _build_response(414)  # The web server rejects a long URL without a JSON body.
     for status in _list_error_statuses(route, public=public):
         responses[status] = _build_response(status, {"application/json": {"schema": schemas.get(ErrorBody)}})
     summary = (inspect.getdoc(route.handler) or "").partition("\n")[0]

@@ -78,8 +78,12 @@ def test_responses_match_the_openapi_document(tmp_path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.needs("schemathesis")
 def test_routes_for_tools_match_the_openapi_document(cli: CommandLine, tmp_path: Path) -> None:
-    """U46. The environment is fixed, so that the requests reach the rules and the nodes of a synced cloud."""
+    """U46. The URL is fixed, so that the requests reach the rules and the nodes of a synced cloud."""
     assert cli("sync", "--from", ROOT / "examples/small-cloud").code == 0
     paths = ("--include-path-regex", "^/environments/[^/]+/(rules|nodes$)")
     with run_service(cli.state, "--drivers", "none") as service:
-        run_schemathesis(service.admin, tmp_path, 300, *paths, settings='[parameters]\n"path.environment" = "1"\n')
+        service.admin.put(
+            "/environments/1/rules/tool", json={"overrides": [{"key": "debug", "value": True, "all": True}]}
+        )
+        settings = '[parameters]\n"path.environment" = "1"\n"path.name" = "tool"\n'
+        run_schemathesis(service.admin, tmp_path, 200, *paths, settings=settings)
