@@ -6,25 +6,27 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
-from datetime import date, timedelta
+from datetime import date, datetime, timedelta
+from itertools import islice
 
 from configdb_sync.api.arguments import Level, parse_level
 from configdb_sync.api.wiring.override_access import build_view, open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.basics.common.times import parse_past_time
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
 from configdb_sync.core.history.entries import (
     ChangeDetails,
     ChangeEntry,
     Log,
     RunDetails,
-    get_entry_time,
     merge_entries,
     read_change_details,
 )
 from configdb_sync.core.history.undo import NoSuchEntryError, find_change, undo_change
 from configdb_sync.core.history.versions import DocumentVersions, VersionDiff
+from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -54,22 +56,31 @@ class History:
     session: Session = field(repr=False)
     get_default_environment_id: Callable[[], int] = field(repr=False)
 
-    def list(self, *, limit: int | None = None, since: str | date | timedelta | None = None) -> Log:
-        """Return the most recent history entries.
+    def list(
+        self,
+        *,
+        limit: int | None = None,
+        since: str | date | timedelta | None = None,
+        key: str | Sequence[str] | None = None,
+    ) -> Log:
+        """Return the most recent history entries. At least the last 1,000 changes of each environment are kept.
 
         If ConfigDB is unavailable, the sync runs are still returned, and the error is added to ``Log.errors``.
 
         Args:
             limit: The maximum number of entries. The default is 20, or no limit if ``since`` is given.
             since: Return only the entries since this time. A duration such as ``"8h"`` is counted back from now.
+            key: Return only the changes to this key, to its parents or to the keys inside it, and no sync runs. A
+                direct change to a ConfigDB document counts as a change to the whole top-level key.
         """
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
         start_time = None if since is None else parse_past_time(since, "`since`", self.session.clock.now())
+        key_path = None if key is None else parse_key(key)
         limit = limit or (_DEFAULT_LIMIT if start_time is None else _NO_LIMIT)
         selected_environment_id = self.session.settings.env if self.environment_id is None else self.environment_id
         with self._open_run_store() as run_store:
-            runs = run_store.list_recent(selected_environment_id, limit, since=start_time)
+            runs = () if key_path else run_store.list_recent(selected_environment_id, limit, since=start_time)
             # Include environments with successful syncs, because their plugin settings may use another ConfigDB.
             if selected_environment_id is None:
                 environment_ids = run_store.list_synced_environments()
@@ -87,15 +98,10 @@ class History:
                 environment_ids = set(filter(self._uses_other_configdb, environment_ids))
         for environment_id in sorted(environment_ids):
             try:
-                change_lists.append(self._read_changes(environment_id))
+                change_lists.append(self._read_changes(environment_id, limit, start_time, key_path))
             except ConfigDBSyncError as error:
                 errors.append(error)
-        entries = [
-            entry
-            for entry in merge_entries(runs, *change_lists)
-            if start_time is None or get_entry_time(entry) >= start_time
-        ]
-        return Log(entries[:limit], errors)
+        return Log(merge_entries(runs, *change_lists)[:limit], errors)
 
     def show(self, entry_id: str | int = LAST) -> RunDetails | ChangeDetails:
         """Return the details of one sync run or change.
@@ -133,7 +139,7 @@ class History:
 
         Raises:
             UndoConflictError: The same rules or keys were changed again later.
-            SettingsError: ``entry_id`` is unknown or refers to a sync run.
+            SettingsError: ``entry_id`` is unknown, refers to a sync run, or is not one of the last 30 changes.
             BusyError: A sync did not release the environment lock in time.
             ConfigDBError: A request to ConfigDB failed.
         """
@@ -166,16 +172,24 @@ class History:
         """Return whether an environment's plugin settings specify a different ConfigDB than this session uses."""
         return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
 
-    def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
-        """Return an environment's changes with secrets masked, the newest first."""
+    def _read_changes(
+        self, environment_id: int, limit: int, start_time: datetime | None, key: KeyPath | None
+    ) -> Sequence[ChangeEntry]:
+        """Return an environment's matching changes with secrets masked, the newest first."""
         session = self.session.for_environment(environment_id)
         with session.open_client(policy=NO_RETRIES) as client:
             view = build_view(session, client, environment_id)
             rule_set = view.read_rules()
-            if not rule_set.history:
+            matching_changes = (
+                change
+                for change in view.storage.iter_changes(rule_set)
+                if (start_time is None or change.time >= start_time) and (key is None or change.concerns(key))
+            )
+            changes = list(islice(matching_changes, limit))
+            if not changes:
                 return []
             masker = view.load_masker(rule_set)
-        return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
+        return [ChangeEntry.from_change(environment_id, change, masker) for change in changes]
 
     def _read_run_details(self, run_id: str) -> RunDetails:
         with self._open_run_store() as run_store:
@@ -191,8 +205,8 @@ class History:
         session = self.session.for_environment(environment_id)
         with open_view(session, environment_id) as view:
             rule_set = view.read_rules()
-            change, masker = find_change(rule_set, revision), view.load_masker(rule_set)
-            return read_change_details(RawDocuments(view), change, masker)
+            change = find_change(rule_set, view.storage.iter_changes(rule_set), revision)
+            return read_change_details(RawDocuments(view), change, view.load_masker(rule_set))
 
 
 @dataclass(frozen=True)

@@ -40,7 +40,7 @@ from configdb_sync.core.overrides.results import (
     RemovedOverride,
     ValueChange,
 )
-from configdb_sync.core.overrides.rules import Change, DamagedRulesError, Rule, Scope
+from configdb_sync.core.overrides.rules import ArchivedChange, ArchivedRule, Change, DamagedRulesError, Rule, Scope
 from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
 from configdb_sync.core.overrides.validation import (
     InvalidRuleError,
@@ -82,6 +82,8 @@ __all__ = [
     "SKIPPED",
     "AmbiguousNodeError",
     "ApplyResult",
+    "ArchivedChange",
+    "ArchivedRule",
     "Batch",
     "BusyError",
     "Change",

@@ -136,7 +136,7 @@ _EXPLANATIONS = {
     "override (extend|renew|prolong)": (
         "To extend a rule, set it again: `configdb-sync override set KEY=VALUE --role ROLE --for 1d`."
     ),
-    "history (?!undo).*--(key|author|user|role|node)": (
+    "history (?!undo).*--(author|user|role|node)": (
         "There is no such filter, so search the output of `configdb-sync history list` with grep."
         " `configdb-sync override list --details` shows who set each current override."
     ),

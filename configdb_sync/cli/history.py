@@ -30,6 +30,7 @@ from configdb_sync.cli.history_output import (
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     F,
+    check_bare_key,
     data_source_option,
     env_option,
     ignored_options,
@@ -97,19 +98,30 @@ def history() -> None:
     help="Maximum number of entries to show.  [default: 20, or no limit with --since]",
 )
 @click.option("--since", metavar="TIME", help="Show only entries since this time, such as 12h, 7d or 2027-03-01.")
+@click.option(
+    "--key", "-k", type=check_bare_key, metavar="KEY", help="Show only changes to this key, its parents or its subkeys."
+)
 @table_options(HistoryOutput | VersionListOutput, ENTRY_TABLE, VERSION_TABLE)
 def list_entries(
-    env_history: History, document: DocumentHistory | None, *, limit: int | None, since: str | None, output: TableOutput
+    env_history: History,
+    document: DocumentHistory | None,
+    *,
+    limit: int | None,
+    since: str | None,
+    key: str | None,
+    output: TableOutput,
 ) -> None:
     """List sync runs and changes, newest first.
 
     With --data-source, lists the versions of that document instead, with the author, time, run and reason of each.
     """
     if document is None:
-        show_log(env_history.list(limit=limit, since=since), output)
+        show_log(env_history.list(limit=limit, since=since, key=key), output)
         return
     if since is not None:
         raise SettingsError("--since does not apply to a document's versions", hint="use --limit")
+    if key is not None:
+        raise SettingsError("--key does not apply to a document's versions", hint="omit --data-source")
     address, versions = document.list()
     show_versions(address, document.kind, versions[:limit], output)
 

@@ -30,7 +30,7 @@ from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, 
 from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.file_edit import describe_origin
-from configdb_sync.core.overrides.rules import Change, Rule
+from configdb_sync.core.overrides.rules import ArchivedChange, ArchivedRule, Change, Rule
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
@@ -120,12 +120,17 @@ class ChangeDetailsOutput(ChangeRow):
 
     Secrets are masked. ``taken_over`` lists the rules whose owner changed while their value stayed the same. For
     example, applying an overrides file makes the file the owner of any existing rule that it declares.
+
+    If the change is too old to be undone, ``is_archived`` is true. Its rules are then listed only in
+    ``archived_rules``, without their values.
     """
 
     removed: tuple[Rule, ...]
     added: tuple[Rule, ...]
     taken_over: tuple[Rule, ...]
     blocks: list[BlockChangeRow]
+    is_archived: bool
+    archived_rules: tuple[ArchivedRule, ...]
 
 
 class _DocumentOutput(msgspec.Struct):
@@ -184,7 +189,8 @@ def show_log(log: Log, output: TableOutput) -> None:
     if len({row.environment for row in rows}) == 1:
         table = replace(table, default_columns=[column for column in table.default_columns if column != "environment"])
     replace(output, table=table).show(
-        HistoryOutput([str(error) for error in log.errors], rows), empty_message="There are no runs or changes."
+        HistoryOutput([str(error) for error in log.errors], rows),
+        empty_message="There are no matching runs or changes.",
     )
 
 
@@ -318,7 +324,13 @@ def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
     row_fields = msgspec.structs.asdict(_build_change_row(details))
     change = details.change
     return ChangeDetailsOutput(
-        **row_fields, removed=change.removed, added=change.added, taken_over=details.taken_over, blocks=blocks
+        **row_fields,
+        removed=change.removed,
+        added=change.added,
+        taken_over=details.taken_over,
+        blocks=blocks,
+        is_archived=isinstance(change, ArchivedChange),
+        archived_rules=change.rules if isinstance(change, ArchivedChange) else (),
     )
 
 
@@ -344,12 +356,11 @@ def _summarize_entry(entry: ChangeEntry) -> str:
 
 
 def _summarize_change(change: Change) -> str:
-    rules = (*change.added, *change.removed)
-    keys = [*(rule.key for rule in rules), *((block.key,) for block in change.blocks)]
+    rules, keys = change.changed_rules, change.keys
     targets = [str(rule.scope) for rule in rules] or [format_level_path(block.levels) for block in change.blocks]
     if not keys:
         return ""
-    return f"{format_names(dict.fromkeys(map(format_key, keys)))} for {format_names(dict.fromkeys(targets))}"
+    return f"{format_names(map(format_key, keys))} for {format_names(dict.fromkeys(targets))}"
 
 
 def _format_run_kind(run: StoredRun | RunRow) -> str:
@@ -383,6 +394,8 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
             yield f"{verb} {format_assignment(rule, rule.value)}"
             if format_rule_author(rule) != author_text:
                 yield f"  {format_rule_author(rule)}"
+    if isinstance(change, ArchivedChange):
+        yield from _format_archived_rules(change)
     for rule in details.taken_over:
         yield f"Took over {format_assignment(rule, rule.value)} from {describe_origin(rule)}"
     for block, leaf_changes in details.differences.items():
@@ -390,6 +403,14 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
         yield from (
             ["  the details are no longer kept"] if leaf_changes is None else map(_format_indented_change, leaf_changes)
         )
+
+
+def _format_archived_rules(change: ArchivedChange) -> Iterator[str]:
+    yield "  This change is too old to be undone, and the values of its rules are no longer kept."
+    for rule in change.rules:
+        source = f" in {rule.data_source}" if rule.data_source else ""
+        reason = f": {rule.reason}" if rule.reason and rule.reason != change.reason else ""
+        yield f"{rule.action.capitalize()} {format_key(rule.key)}{source} for {rule.scope}{reason}"
 
 
 def _format_indented_change(leaf_change: LeafChange) -> str:

@@ -41,6 +41,7 @@ from configdb_sync.cli.output import (
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import guess_option_key, parse_key
+from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.queries.explanation import ExplainedOption, Explanation, OtherResult
 from configdb_sync.core.queries.search import KeyMatch
 from configdb_sync.core.queries.stored_keys import StoredKey
@@ -249,6 +250,9 @@ def _format_explanation(explanation: Explanation) -> Iterator[str]:
     for layer in explanation.layers:
         value = "(the block lacks this key)" if layer.value is msgspec.UNSET else format_value(layer.value)
         yield f"  {layer.outcome:<8} {layer.data_source}  {layer.level}  {layer.kind}: {value}"
+        if change := layer.change:
+            reason = f": {change.reason}" if change.reason else ""
+            yield f"{'':11}change {change.id} ({change.action}) by {change.author}, {format_time(change.time)}{reason}"
     if explanation.service:
         yield from _format_option(explanation.service)
     for other in explanation.other_results:

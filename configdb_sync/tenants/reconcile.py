@@ -21,6 +21,7 @@ from sqlalchemy import Connection
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.names import (
     BOOKKEEPING_DATA_SOURCE,
+    HISTORY_DATA_SOURCE,
     format_bookkeeping_component_name,
     format_component_name,
 )
@@ -234,7 +235,11 @@ def find_adoptable_definitions(
     for component in client.list_components():
         if not environment.has_component(component):
             continue
-        definitions = [definition for definition in component.definitions if definition.name not in owned_names]
+        definitions = [
+            definition
+            for definition in component.definitions
+            if definition.name not in owned_names and definition.name != HISTORY_DATA_SOURCE
+        ]
         if component.name == format_bookkeeping_component_name(environment_id):
             definitions = [definition for definition in definitions if definition.name != BOOKKEEPING_DATA_SOURCE]
         other_environment_ids = [

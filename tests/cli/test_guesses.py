@@ -116,7 +116,7 @@ def test_tables_match_the_commands() -> None:
         ("override set debug=true --all --deploy --env 1", "--all --env 1 && configdb-sync deploy --env 1`"),
         ("override show debug", "For example: `configdb-sync override list"),
         ("history list --xyzzy", "Its options are: --env"),
-        ("history list --key debug", "with grep"),
+        ("history list --author ann", "with grep"),
         ("status --html", "configdb-sync status --html"),
         ("uninstall", 'see "Uninstall"'),
         ("status --nodes", "`configdb-sync watch` checks each node"),

@@ -29,7 +29,7 @@ from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.inventory.storage import _Index
 from configdb_sync.core.overrides.file import FileContent
 from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rules import ArchivedChange, RuleSet
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.sync.report.outputs import ReportOutput
 from configdb_sync.infrastructure.store import keyring
@@ -103,7 +103,10 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
             *_describe_documents(node_bookkeeping, "values"),
             *_describe_types(hierarchy=Hierarchy),
         ],
-        "RULES": [*_describe_documents(environment_records, "overrides"), *_describe_types(rules=RuleSet)],
+        "RULES": [
+            *_describe_documents(environment_records, "overrides"),
+            *_describe_types(rules=RuleSet, archive=ArchivedChange),
+        ],
         "LEDGER": [*_describe_documents(node_bookkeeping, "overrides"), *_describe_types(ledger=Ledger)],
         "STATE_DIRECTORY": [path.name for path in (generation / "state").iterdir()],
         "SERVICE_FINGERPRINTS": [],  # tests/cli/test_services.py pins it, because it needs systemd

@@ -255,6 +255,13 @@ def test_bookkeeping_and_data_sources_of_other_environments_are_ignored(node: Lo
     assert server.pop_paths() == ["/components", "etags"]
 
 
+def test_archive_of_the_history_is_ignored(node: LookupNode, server: Server) -> None:
+    """A node may not read it, so fetching all data sources would fail."""
+    server.send("POST", "/resource_definitions", {"name": "bookkeeping-history", "component_id": 1})
+    server.put("bookkeeping-history", {"1": {}})
+    assert node.get_data(levels=["bookkeeping-history"]) == [encode_ruby_value({})]
+
+
 def test_duplicate_data_source_name_is_rejected(node: LookupNode, server: Server) -> None:
     body = {"name": "twice", "resource_definitions": [{"name": "astute"}]}
     component = server.send("POST", "/components", body).json()["id"]

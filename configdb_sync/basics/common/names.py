@@ -25,6 +25,11 @@ It holds the rules, each node's list of rendered blocks (its *ledger*), the node
 does not correspond to a file or belong to a tenant.
 """
 
+HISTORY_DATA_SOURCE = "bookkeeping-history"
+"""The reserved data source that holds an environment's older changes (U17). See ``core.overrides.archive``."""
+
+INTERNAL_DATA_SOURCES = frozenset({BOOKKEEPING_DATA_SOURCE, HISTORY_DATA_SOURCE})
+
 NAILGUN_CONFIGDB_PATH = "/api/v1/config"
 """The URL path at which Nailgun serves the tuning-box API."""
 
@@ -32,7 +37,7 @@ RENDERED_HEADER = "X-Configdb-Rendered"
 """A request header for the embedded server. If set to ``include``, blocks rendered from rules are included."""
 
 PURGE_COMMENT = "rules of a purged tenant erased"
-"""A write to ``BOOKKEEPING_DATA_SOURCE`` with this comment makes the embedded server delete earlier versions (T5)."""
+"""A write to an internal data source with this comment makes the embedded server delete earlier versions (T5)."""
 
 HIERARCHY_KEY = "/hierarchy"
 """The key that holds the Hiera hierarchy in a node's bookkeeping document (U24).

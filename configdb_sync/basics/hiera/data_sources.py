@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, MAX_NAME_LENGTH
+from configdb_sync.basics.common.names import INTERNAL_DATA_SOURCES, MAX_NAME_LENGTH
 from configdb_sync.basics.hiera import path_template
 from configdb_sync.basics.hiera.path_template import PathTemplate
 from configdb_sync.errors import NodeFileError
@@ -63,7 +63,7 @@ def find_name_problem(name: str) -> str | None:
             name == _MOVE_ACTION or name.endswith("/" + _MOVE_ACTION),
             f"ends in {_MOVE_ACTION}, which is reserved by the tenant API",
         ),
-        (name == BOOKKEEPING_DATA_SOURCE, "is reserved for override rules and sync metadata"),
+        (name in INTERNAL_DATA_SOURCES, "is reserved for override rules and sync metadata"),
     )
 
 

@@ -16,7 +16,7 @@ from urllib.parse import urlencode
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.blocks import SharedDocuments
 from configdb_sync.basics.common.jsonvalues import Document, Json
-from configdb_sync.basics.common.names import MAX_NAME_LENGTH, LevelPath, format_level_path
+from configdb_sync.basics.common.names import HISTORY_DATA_SOURCE, MAX_NAME_LENGTH, LevelPath, format_level_path
 from configdb_sync.configdb.client import api_paths, level_merge
 from configdb_sync.configdb.client.capabilities import Capabilities
 from configdb_sync.configdb.client.connection import ServerConnection
@@ -141,7 +141,11 @@ class ConfigDBClient:
         return True
 
     def get_definitions(
-        self, environment: StoredEnvironment, components: Sequence[Component] | None = None
+        self,
+        environment: StoredEnvironment,
+        components: Sequence[Component] | None = None,
+        *,
+        include_history: bool = False,
     ) -> dict[str, Definition]:
         """Return an environment's data source definitions by name.
 
@@ -151,6 +155,7 @@ class ConfigDBClient:
 
         Args:
             components: The result of ``list_components``, if it is available. Passing it saves a request.
+            include_history: Also return the internal data source that holds the environment's older changes.
 
         Raises:
             ConfigDBError: Two definitions have the same name, which makes every request by that name fail.
@@ -176,6 +181,8 @@ class ConfigDBClient:
                         hint="remove one of the two definitions from the environment",
                         data_source=definition.name,
                     )
+        if not include_history:
+            definitions_by_name.pop(HISTORY_DATA_SOURCE, None)
         return definitions_by_name
 
     def _attach_extra_components(self, environment: StoredEnvironment, component_ids: Sequence[int]) -> None:

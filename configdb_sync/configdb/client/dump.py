@@ -100,7 +100,7 @@ class EnvironmentExport:
         """
         self._client = client
         self._environment = require_environment(client, env)
-        self._definitions = client.get_definitions(self._environment)
+        self._definitions = client.get_definitions(self._environment, include_history=True)
         capabilities = client.get_capabilities()
         if capabilities.supports_level_listing:
             if level_paths:
@@ -168,7 +168,7 @@ class EnvironmentImport:
             self._check_levels_match(environment)
             if not replace:
                 self._check_no_conflicts(environment, documents)
-        definitions = self._client.get_definitions(self._ensure_environment(environment))
+        definitions = self._client.get_definitions(self._ensure_environment(environment), include_history=True)
         written = unchanged = 0
         for entry in documents:
             definition_id = definitions[entry.data_source].id
@@ -200,7 +200,7 @@ class EnvironmentImport:
             )
 
     def _check_no_conflicts(self, environment: StoredEnvironment, documents: Iterable[DumpEntry]) -> None:
-        definitions = self._client.get_definitions(environment)
+        definitions = self._client.get_definitions(environment, include_history=True)
         for entry in documents:
             definition = definitions.get(entry.data_source)
             if definition is None:
@@ -220,29 +220,35 @@ class EnvironmentImport:
         components = self._manifest.components
         if environment is not None:
             # A data source may have moved to another tenant's component, and a second definition would break it.
-            existing_names = self._client.get_definitions(environment, [*components_by_name.values()]).keys()
+            existing_names = self._client.get_definitions(
+                environment, [*components_by_name.values()], include_history=True
+            ).keys()
             components = tuple(
                 DumpComponent(component.name, missing_names)
                 for component in components
                 if (missing_names := tuple(name for name in component.data_sources if name not in existing_names))
             )
-        component_ids = [self._ensure_component(component, components_by_name) for component in components]
+        stored_components = [self._ensure_component(component, components_by_name) for component in components]
         if environment is None:
+            component_ids = [component.id for component in stored_components]
             return self._client.create_environment(self._manifest.env, component_ids, self._manifest.levels)
-        for component_id in component_ids:
-            if component_id not in environment.components:
-                environment = self._client.attach_component(environment, component_id)
+        for component in stored_components:
+            # An extra component already belongs to the environment, even on a server that cannot attach it.
+            if not environment.has_component(component):
+                environment = self._client.attach_component(environment, component.id)
         return environment
 
-    def _ensure_component(self, dump_component: DumpComponent, components_by_name: Mapping[str, Component]) -> int:
-        """Create a component or its missing definitions, and return its ID."""
+    def _ensure_component(
+        self, dump_component: DumpComponent, components_by_name: Mapping[str, Component]
+    ) -> Component:
+        """Create a component or its missing definitions, and return the component without the added definitions."""
         name, data_sources = dump_component.name, dump_component.data_sources
         component = components_by_name.get(name) or self._client.create_component(name, data_sources)
         existing_names = {definition.name for definition in component.definitions}
         for data_source in data_sources:
             if data_source not in existing_names:
                 self._client.add_definition(component.id, data_source)
-        return component.id
+        return component
 
 
 def renumber_manifest(manifest: Manifest, new_env_id: int) -> Manifest:

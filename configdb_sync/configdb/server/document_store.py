@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, DamagedValueError, combine_digests
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
+from configdb_sync.basics.common.names import INTERNAL_DATA_SOURCES, PURGE_COMMENT
 from configdb_sync.configdb.client import level_merge
 from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.block_store import read_blocks, release_blocks, write_blocks
@@ -285,12 +285,12 @@ def _insert_document_row(connection: Connection, location: DocumentLocation) -> 
 
 
 def is_bookkeeping_document(connection: Connection, location: DocumentLocation) -> bool:
-    """Return whether a document belongs to the reserved data source that holds configdb-sync's internal data."""
+    """Return whether a document belongs to a reserved data source that holds configdb-sync's internal data."""
     definitions = schema.resource_definitions
     name: str | None = connection.scalar(
         sa.select(definitions.c.name).where(definitions.c.id == location.definition_id)
     )
-    return name == BOOKKEEPING_DATA_SOURCE
+    return name in INTERNAL_DATA_SOURCES
 
 
 def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:

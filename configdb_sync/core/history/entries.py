@@ -13,7 +13,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.core.history.undo import find_blocks_by_digest, group_blocks_by_document
 from configdb_sync.core.overrides.raw_documents import RawDocuments
-from configdb_sync.core.overrides.rules import BlockChange, Change, Rule
+from configdb_sync.core.overrides.rules import ArchivedChange, BlockChange, Change, Rule
 from configdb_sync.core.sync import diff
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
@@ -21,10 +21,10 @@ from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 
 @dataclass(frozen=True)
 class ChangeEntry:
-    """A history entry for a change to an environment. Secrets in rule values are masked.
+    """A history entry for a change to an environment. Secrets in rule values and in keys are masked.
 
     Attributes:
-        change: The change, excluding the rules in ``taken_over``.
+        change: The change, excluding the rules in ``taken_over``. An old change is an ``ArchivedChange``.
         taken_over: The rules that only received a new owner, as they were before the change. A rule's owner
             (``manager``) is the overrides file that declares it.
     """
@@ -38,11 +38,19 @@ class ChangeEntry:
         """Return the entry for a stored change."""
 
         def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
-            return tuple(rule.mask(masker) for rule in rules)
+            return tuple(replace(rule.mask(masker), key=masker.mask_path(rule.key)) for rule in rules)
 
         shown = change.without_takeovers()
-        shown = replace(shown, added=mask(shown.added), removed=mask(shown.removed))
+        blocks = tuple(_mask_block(block, masker) for block in shown.blocks)
+        shown = replace(shown, added=mask(shown.added), removed=mask(shown.removed), blocks=blocks)
+        if isinstance(shown, ArchivedChange):
+            shown = replace(shown, rules=tuple(replace(rule, key=masker.mask_path(rule.key)) for rule in shown.rules))
         return cls(environment_id, shown, taken_over=mask(change.takeovers))
+
+
+def _mask_block(block: BlockChange, masker: Masker) -> BlockChange:
+    (key,) = masker.mask_path([block.key])
+    return block if key == block.key else replace(block, key=key)
 
 
 Entry: TypeAlias = StoredRun | ChangeEntry
@@ -88,14 +96,14 @@ class ChangeDetails(ChangeEntry):
     differences: Mapping[BlockChange, Sequence[diff.LeafChange] | None]
 
 
-def get_entry_time(entry: Entry) -> datetime:
+def _get_entry_time(entry: Entry) -> datetime:
     """Return when a run started or a change was made."""
     return entry.started if isinstance(entry, StoredRun) else entry.change.time
 
 
 def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
     """Merge logs that are ordered newest first. The order within each log is preserved, even if a clock was wrong."""
-    return list(heapq.merge(*logs, key=get_entry_time, reverse=True))
+    return list(heapq.merge(*logs, key=_get_entry_time, reverse=True))
 
 
 def read_change_details(documents: RawDocuments, change: Change, masker: Masker) -> ChangeDetails:
@@ -112,4 +120,5 @@ def read_change_details(documents: RawDocuments, change: Change, masker: Masker)
                 old, new = ({} if values[key] is ABSENT else {key: values[key]} for values in (old_values, new_values))
                 differences[block] = diff.diff_documents(old, new, masker)
     entry = ChangeEntry.from_change(storage.environment_id, change, masker)
+    differences = {_mask_block(block, masker): leaf_changes for block, leaf_changes in differences.items()}
     return ChangeDetails(entry.environment_id, entry.change, differences, taken_over=entry.taken_over)

@@ -17,7 +17,8 @@ from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
-from configdb_sync.core.overrides.rules import BlockChange, Change, Rule, RuleSet
+from configdb_sync.core.overrides.rules import MAX_HISTORY, ArchivedChange, BlockChange, Change, Rule, RuleSet
+from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
 
 _LIST_HINT = "`configdb-sync history list` shows the history"
@@ -32,9 +33,12 @@ class UndoConflictError(SettingsError):
     """A change cannot be undone, because one of its rules or keys was modified again later."""
 
 
-def find_change(rule_set: RuleSet, revision: int | None) -> Change:
-    """Return the change numbered ``revision``, or the latest change if it is None. Raises ``NoSuchEntryError``."""
-    for change in reversed(rule_set.history):
+def find_change(rule_set: RuleSet, changes: Iterable[Change], revision: int | None) -> Change:
+    """Return the change numbered ``revision``, or the first of ``changes`` if it is None.
+
+    Raises ``NoSuchEntryError``.
+    """
+    for change in changes:
         if revision in {None, change.revision}:
             return change
     if revision is None:
@@ -43,12 +47,17 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
 
 
-def _find_change_to_undo(rule_set: RuleSet, revision: int | None) -> Change:
+def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: int | None) -> Change:
     """Like ``find_change``, but exclude rollout results. A failed value is unblocked by a retry, not by an undo."""
     if revision is None:
-        changes = tuple(change for change in rule_set.history if change.action not in ROLLOUT_ACTIONS)
-        return find_change(replace(rule_set, history=changes), None)
-    change = find_change(rule_set, revision)
+        changes = (change for change in reversed(rule_set.history) if change.action not in ROLLOUT_ACTIONS)
+        return find_change(rule_set, changes, None)
+    change = find_change(rule_set, storage.iter_changes(rule_set), revision)
+    if isinstance(change, ArchivedChange):
+        raise NoSuchEntryError(
+            f"change {revision} is too old to be undone: only the last {MAX_HISTORY} changes keep their values",
+            hint=f"set the earlier values manually; `configdb-sync history show {revision}` lists the keys",
+        )
     if change.action in ROLLOUT_ACTIONS:
         raise SettingsError(
             f"change {revision} records the outcome of a rollout, and cannot be undone",
@@ -65,7 +74,7 @@ def undo_change(documents: RawEditor, revision: int | None, *, reason: str | Non
     """
     editor = documents.editor
     rule_set = editor.read_rules()
-    change = _find_change_to_undo(rule_set, revision)
+    change = _find_change_to_undo(editor.storage, rule_set, revision)
     request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
     if change.blocks:
         edits = _build_undo_edits(documents, rule_set, change)

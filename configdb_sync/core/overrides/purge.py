@@ -6,16 +6,26 @@ This module bypasses ``OverrideEditor.change``, because that method would keep t
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.core.overrides.rendering import find_target_sources
-from configdb_sync.core.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet
+from configdb_sync.core.overrides.rules import (
+    NO_RULES,
+    ArchivedChange,
+    ArchivedRule,
+    Change,
+    DamagedRulesError,
+    Rule,
+    RuleSet,
+)
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import ConcurrentChangeError
 
@@ -30,10 +40,23 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     """
     if BOOKKEEPING_DATA_SOURCE not in storage.definitions:
         return 0
+    purges_all_sources = sources >= set(storage.data_sources)
+    rule_count = _purge_rules_document(storage, sources, now, purges_all_sources=purges_all_sources)
+    # The archive comes last, because until now another master could have copied the old history into it.
+    if purges_all_sources:
+        storage.archive.purge(lambda _: ())
+    else:
+        purged_rules = _select_archived_rules(storage, sources, now)
+        storage.archive.purge(partial(_strip_archived_changes, purged_rules, sources))
+    return rule_count
+
+
+def _purge_rules_document(
+    storage: OverrideStorage, sources: AbstractSet[str], now: datetime, *, purges_all_sources: bool
+) -> int:
     document, etag = storage.read_rules_document()
     if not document:
         return 0
-    purges_all_sources = sources >= set(storage.data_sources)
     try:
         current = RuleSet.from_document(document)
     except DamagedRulesError:
@@ -57,9 +80,7 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
     """Return the rule set without the rules and history entries that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
     rules.update(rule_set.stable_rules)
-    purged_rules = {
-        rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources
-    }
+    purged_rules = _select_purged_rules(storage, rules, sources)
 
     def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
         return tuple(rule for rule in candidates if rule not in purged_rules)
@@ -82,6 +103,33 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
     return replace(
         rule_set, rules=drop_purged(rule_set.rules), history=tuple(history), attempts=attempts, stable=stable
     )
+
+
+def _select_archived_rules(storage: OverrideStorage, sources: AbstractSet[str], now: datetime) -> set[ArchivedRule]:
+    """Return the rules in the archive that concern only ``sources``."""
+    # The data sources of a rule do not depend on its value, which the archive lacks.
+    rules = {
+        rule: Rule(scope=rule.scope, key=rule.key, value=None, data_source=rule.data_source, author="", created_at=now)
+        for change in storage.archive.iter_changes()
+        for rule in change.rules
+    }
+    purged_rules = _select_purged_rules(storage, set(rules.values()), sources)
+    return {archived_rule for archived_rule, rule in rules.items() if rule in purged_rules}
+
+
+def _strip_archived_changes(
+    purged_rules: AbstractSet[ArchivedRule], sources: AbstractSet[str], changes: Sequence[ArchivedChange]
+) -> Iterator[ArchivedChange]:
+    """Yield the changes without ``purged_rules`` and the blocks of ``sources``. Omit a change that had nothing else."""
+    for change in changes:
+        rules = tuple(rule for rule in change.rules if rule not in purged_rules)
+        blocks = tuple(block for block in change.blocks if block.data_source not in sources)
+        if rules or blocks or not change.keys:
+            yield replace(change, rules=rules, blocks=blocks)
+
+
+def _select_purged_rules(storage: OverrideStorage, rules: set[Rule], sources: AbstractSet[str]) -> set[Rule]:
+    return {rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources}
 
 
 def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:

@@ -6,7 +6,7 @@ The document also contains the change history and the rollout attempts (see the 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from functools import cached_property
@@ -21,7 +21,7 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path, natu
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
-from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import compute_digest
@@ -68,10 +68,19 @@ class Scope:
 ALL_NODES = Scope("all")
 
 MAX_HISTORY = 30
-"""The number of changes in the history. It is not configurable, because all masters and users share the history."""
+"""The number of changes in the rules document, which are kept with their values and can be undone."""
+
+MAX_KEPT_CHANGES = 1000
+"""The number of changes that are kept without their values. See the ``archive`` module.
+
+Neither number is configurable, because all masters and users share the history.
+"""
 
 RuleID: TypeAlias = tuple[Scope, KeyPath, bool]
 """A rule's scope, its key and whether it is temporary. An environment has at most one rule per ID."""
+
+BlockID: TypeAlias = tuple[str, LevelPath, str, str]
+"""A block's data source, its levels, the kind of its document, and its key."""
 
 
 @dataclass(frozen=True)
@@ -254,7 +263,7 @@ class BlockChange:
         return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {format_level_path(self.levels)}"
 
     @property
-    def id(self) -> tuple[str, LevelPath, str, str]:
+    def id(self) -> BlockID:
         """The tuple that identifies the block: its data source, levels, document kind and key."""
         return self.data_source, self.levels, self.kind, self.key
 
@@ -282,6 +291,25 @@ class Change:
     added: tuple[Rule, ...] = ()
     blocks: tuple[BlockChange, ...] = ()
 
+    @property
+    def changed_rules(self) -> Sequence[Rule | ArchivedRule]:
+        """The rules that the change set, followed by the rules that it removed."""
+        return (*self.added, *self.removed)
+
+    @property
+    def keys(self) -> list[KeyPath]:
+        """The keys of the changed rules, and the top-level keys of the changed values and raw overrides."""
+        keys = [*(rule.key for rule in self.changed_rules), *((block.key,) for block in self.blocks)]
+        return list(dict.fromkeys(keys))
+
+    def concerns(self, key: KeyPath) -> bool:
+        """Return whether the change concerns a key, one of its parents or a key inside it.
+
+        A service option includes its ``ensure`` and ``secret`` parameters.
+        """
+        path = key[:-1] if get_option_title(key) else key
+        return any(is_overlapping(changed_key, path) for changed_key in self.keys)
+
     @cached_property
     def takeovers(self) -> Mapping[Rule, Rule]:
         """The rules that changed only their owner (an overrides file), as a mapping from old rule to new rule."""
@@ -296,6 +324,52 @@ class Change:
             removed=tuple(rule for rule in self.removed if rule.id not in kept_ids),
             added=tuple(rule for rule in self.added if rule.id not in kept_ids),
         )
+
+
+@dataclass(frozen=True)
+class ArchivedRule:
+    """A rule that an old change set or removed, without its value. See ``Rule`` for the attributes."""
+
+    scope: Scope
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+    data_source: str | None
+    reason: str | None
+    action: Literal["set", "unset"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ArchivedChange(Change):
+    """A history entry that is too old to be undone (U17).
+
+    The values of its rules are no longer kept, so ``rules`` replaces ``added`` and ``removed``, which are empty.
+    """
+
+    rules: tuple[ArchivedRule, ...] = ()
+
+    @classmethod
+    def from_change(cls, change: Change) -> ArchivedChange:
+        """Return the part of a change that is archived. A modified rule is listed only as set."""
+        added_targets = {(rule.id, rule.data_source) for rule in change.added}
+        rules = [ArchivedRule(rule.scope, rule.key, rule.data_source, rule.reason, "set") for rule in change.added]
+        rules += [
+            ArchivedRule(rule.scope, rule.key, rule.data_source, None, "unset")
+            for rule in change.removed
+            if (rule.id, rule.data_source) not in added_targets
+        ]
+        return cls(
+            revision=change.revision,
+            action=change.action,
+            author=change.author,
+            time=change.time,
+            reason=change.reason,
+            blocks=change.blocks,
+            rules=tuple(rules),
+        )
+
+    @property
+    def changed_rules(self) -> Sequence[Rule | ArchivedRule]:
+        """The rules that the change set, followed by the rules that it removed."""
+        return self.rules
 
 
 class AttemptedLeaf(NamedTuple):
@@ -454,6 +528,7 @@ class RuleSet:
         attempts: The changes from unfinished or failed rollouts, oldest first. A failed value remains listed after it
             is corrected, so that it is blocked if someone sets it again.
         stable: The overrides that the nodes keep for the keys in ``attempts``.
+        archived_revision: The last change that has been copied to the archive, or 0.
     """
 
     revision: int
@@ -462,6 +537,21 @@ class RuleSet:
     sensitive_keys: tuple[KeyPath, ...]
     attempts: tuple[Attempt, ...] = ()
     stable: tuple[StableOverrides, ...] = ()
+    archived_revision: int = 0
+
+    @property
+    def _unarchived_changes(self) -> list[Change]:
+        """The changes that exist only in ``history``, oldest first."""
+        return [change for change in self.history if change.revision > self.archived_revision]
+
+    @property
+    def changes_to_archive(self) -> list[Change]:
+        """The batch of changes to archive before this rule set is stored, which is empty if the history still fits.
+
+        The newest change is left out, because it may never be stored.
+        """
+        changes = self._unarchived_changes
+        return changes[:-1] if len(changes) > MAX_HISTORY else []
 
     @property
     def stable_rules(self) -> list[Rule]:
@@ -530,16 +620,22 @@ class RuleSet:
         return formats.RULES.add_version({**loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names})
 
     def apply(self, change: Change) -> RuleSet:
-        """Return the rule set after a change, with at most ``MAX_HISTORY`` history entries."""
+        """Return the rule set after a change."""
         rules = {*self.rules}.difference(change.removed).union(change.added)
         return RuleSet(
             change.revision,
             tuple(sorted(rules, key=lambda rule: rule.precedence)),
-            (*self.history, change)[-MAX_HISTORY:],
+            (*self.history, change),
             tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
             self.attempts,
             self.stable,
+            self.archived_revision,
         )
+
+    def trim_history(self) -> RuleSet:
+        """Return the rule set with only the recent changes, and any older changes that are not yet archived."""
+        count = min(max(MAX_HISTORY, len(self._unarchived_changes)), MAX_KEPT_CHANGES)
+        return replace(self, history=self.history[-count:])
 
 
 NO_RULES = RuleSet(0, (), (), ())

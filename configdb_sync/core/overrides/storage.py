@@ -27,14 +27,16 @@ from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.overrides.archive import HistoryArchive
 from configdb_sync.core.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rules import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.rules import NO_RULES, BlockID, Change, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.secrets import build_masker
 from configdb_sync.errors import (
     ConcurrentChangeError,
+    ConfigDBSyncError,
     NodeError,
     PreconditionError,
     SettingsError,
@@ -84,6 +86,33 @@ class OverrideStorage:
         add it.
         """
         return BOOKKEEPING_DATA_SOURCE in self.definitions or self.client.get_capabilities().supports_updates
+
+    @property
+    def archive(self) -> HistoryArchive:
+        """The changes that no longer fit in the rules document."""
+        return HistoryArchive(self.client, self.environment_id)
+
+    def iter_changes(self, rule_set: RuleSet) -> Iterator[Change]:
+        """Yield all kept changes, newest first (U17). The archive is read only after the recent changes are used up."""
+        yield from reversed(rule_set.history)
+        first_revision = rule_set.history[0].revision if rule_set.history else rule_set.revision + 1
+        if last_archived := min(rule_set.archived_revision, first_revision - 1):
+            yield from self.archive.iter_changes(last_archived)
+
+    def find_last_changes(self, rule_set: RuleSet, blocks: Mapping[BlockID, Json]) -> dict[BlockID, Change]:
+        """Return the change that gave each of these values or raw overrides its current content (U17).
+
+        A block is omitted if that change is unknown. Syncs are not recorded as changes, and neither are the writes of
+        other tools to an external ConfigDB.
+        """
+        remaining_blocks, last_changes = dict(blocks), {}
+        for change in self.iter_changes(rule_set) if blocks else ():
+            for block in change.blocks:
+                if block.id in remaining_blocks and block.after == compute_digest(remaining_blocks.pop(block.id)):
+                    last_changes[block.id] = change
+            if not remaining_blocks:
+                break
+        return last_changes
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
@@ -158,17 +187,28 @@ class OverrideStorage:
         The server enforces this condition with ``etag``. If ``etag`` is None, this method reads and compares the
         document itself before writing.
 
+        If the history has become too long, its older changes are archived first.
+
         The document is then read back to confirm the write:
 
         - Normally, the write is confirmed if its history entry is present, even if someone else has written since.
         - If ``has_history_entry`` is false, the stored rules must match ``rule_set``. Someone else's later write can
           then make a successful write look like a failure, so the caller's change must be safe to repeat.
         """
-        if etag is None:
+
+        def is_current() -> bool:
             current_document, _ = self.read_rules_document()
-            if not is_json_equal(current_document, previous):
-                return False
-        document = rule_set.to_document()
+            return is_json_equal(current_document, previous)
+
+        if has_history_entry and rule_set.changes_to_archive:
+            try:
+                rule_set = self.archive.add(rule_set, is_current)
+            except ConfigDBSyncError as error:
+                # The changes stay in the rules document, and the next change tries again.
+                _LOG.warning("could not archive the older changes in the history: %s", error)
+        if etag is None and not is_current():
+            return False
+        document = rule_set.trim_history().to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
         msgspec.convert(document, RuleSet)
         # If a response is lost, the retried request fails its precondition although the write succeeded. Read the

@@ -18,12 +18,11 @@ from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.effects import compute_removal_states, compute_state
-from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rules import Change, Rule, RuleSet, select_active_rules
+from configdb_sync.core.overrides.rules import BlockID, Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
@@ -172,10 +171,13 @@ class OverrideView:
 
         share = partial(_share_states, representatives)
         statuses = [self._build_status(rule, share(node_states[rule]), masker) for rule in rules]
+        last_changes = self.storage.find_last_changes(
+            rule_set, {_get_block_id(address): override.value for address, override in raw_overrides.items()}
+        )
         for address, override in raw_overrides.items():
             value = masker.mask((address.key,), override.value)
             warnings = tuple(describe_literal_keys({address.key: override.value}))
-            change = _find_last_change(override, rule_set.history)
+            change = last_changes.get(_get_block_id(address))
             statuses.append(
                 OverrideStatus(override, value, share(node_states[address]), warnings=warnings, last_change=change)
             )
@@ -251,15 +253,8 @@ class OverrideView:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))
 
 
-def _find_last_change(override: RawOverride, history: Sequence[Change]) -> Change | None:
-    """Return the history entry that gave a raw override its current value, or None if there is no such entry."""
-    address = override.address
-    for change in reversed(history):
-        for block in change.blocks:
-            if block.id == (address.data_source, address.levels, OVERRIDES, address.key):
-                # Another tool can write to an external ConfigDB without adding a history entry.
-                return change if block.after == compute_digest(override.value) else None
-    return None
+def _get_block_id(address: RawAddress) -> BlockID:
+    return address.data_source, address.levels, OVERRIDES, address.key
 
 
 def _share_states(representatives: Mapping[str, Node], states: Mapping[str, NodeState]) -> dict[str, NodeState]:

@@ -6,8 +6,9 @@ The documents are listed in the order in which Hiera searches them.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
+from datetime import datetime
 from enum import StrEnum
 
 import msgspec
@@ -24,6 +25,8 @@ from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client import edits
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, StoredEnvironment
+from configdb_sync.core.overrides.rules import BlockID, DamagedRulesError
+from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.queries.key_readers import ExplainedReader, KeyReaders
 
 
@@ -40,10 +43,24 @@ class LayerOutcome(StrEnum):
     HIDDEN = "hidden"
 
 
+class ExplainedChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The history entry that wrote a top-level key to a document, such as another tool's API write (U17).
+
+    ``id`` is the number that ``history show`` accepts.
+    """
+
+    id: str
+    action: str
+    author: str
+    time: datetime
+    reason: str | None
+
+
 class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A document that contains the top-level key of a lookup, such as ``rabbit`` for ``rabbit.user``.
 
-    ``value`` is omitted if the document does not contain the full key.
+    ``value`` is omitted if the document does not contain the full key. ``change`` is null if a sync or a rule wrote
+    the top-level key, or if the history does not have the write.
     """
 
     data_source: str
@@ -51,6 +68,7 @@ class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     kind: str
     outcome: LayerOutcome
     value: Json = UNSET
+    change: ExplainedChange | None = None
 
 
 class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -247,11 +265,12 @@ def _explain_layers(
     """
     definitions = {} if client is None or environment is None else client.get_definitions(environment)
     is_merged = merge is not MergeStrategy.FIRST
-    layers: list[ExplainedLayer] = []
+    layers: dict[BlockID, ExplainedLayer] = {}
+    blocks: dict[BlockID, Json] = {}
     for rank, layer_index in enumerate(layer_indexes):
         layer = settings.layers[layer_index]
         if client is None or environment is None:
-            documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
+            documents: Iterator[tuple[LevelPath, str, Document]] = iter([((), "file", layer.document)])
         else:
             documents = _iter_documents_by_priority(client, environment.id, settings.levels, definitions[layer.name].id)
         if is_merged:
@@ -260,18 +279,36 @@ def _explain_layers(
             outcome = LayerOutcome.WINS
         else:
             outcome = LayerOutcome.HIDDEN
-        for level, kind, document in documents:
+        for levels, kind, document in documents:
             if path[0] not in document:
                 continue
             value = UNSET
             if edits.has_key(document, path):
                 value = masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
-            layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
+            block_id = layer.name, levels, kind, path[0]
+            layers[block_id] = ExplainedLayer(layer.name, format_level_path(levels), kind, outcome, value)
+            blocks[block_id] = document[path[0]]
             # ConfigDB reads each top-level key from a single document. The remaining documents of this data source
             # therefore have no effect, even in a merging lookup.
             if outcome is not LayerOutcome.HIDDEN:
                 outcome = LayerOutcome.COVERED
-    return layers
+    changes = {} if client is None or environment is None else _explain_changes(client, environment.id, blocks)
+    return [msgspec.structs.replace(layer, change=changes.get(block_id)) for block_id, layer in layers.items()]
+
+
+def _explain_changes(
+    client: ConfigDBClient, environment_id: int, blocks: Mapping[BlockID, Json]
+) -> dict[BlockID, ExplainedChange]:
+    """Return who wrote each of these blocks, as far as the history shows."""
+    storage = OverrideStorage.open(client, environment_id)
+    try:
+        changes = storage.find_last_changes(storage.read_rules(), blocks)
+    except DamagedRulesError:
+        return {}  # With `show_secrets`, a lookup does not otherwise need the rules.
+    return {
+        block_id: ExplainedChange(str(change.revision), change.action, change.author, change.time, change.reason)
+        for block_id, change in changes.items()
+    }
 
 
 def _try_other_merges(
@@ -301,9 +338,9 @@ def _try_other_merges(
 
 def _iter_documents_by_priority(
     client: ConfigDBClient, environment_id: int, node_levels: LevelPath, definition_id: int
-) -> Iterator[tuple[str, str, Document]]:
-    """Yield the level, kind and content of a data source's documents, the highest priority first."""
+) -> Iterator[tuple[LevelPath, str, Document]]:
+    """Yield the levels, kind and content of a data source's documents, the highest priority first."""
     for depth in range(len(node_levels), -1, -1):
         levels = node_levels[:depth]
-        yield format_level_path(levels), OVERRIDES, client.get_overrides(environment_id, levels, definition_id)
-        yield format_level_path(levels), VALUES, client.get_values(environment_id, levels, definition_id)
+        yield levels, OVERRIDES, client.get_overrides(environment_id, levels, definition_id)
+        yield levels, VALUES, client.get_values(environment_id, levels, definition_id)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, INTERNAL_DATA_SOURCES
 from configdb_sync.configdb.client.dump import DumpEntry
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
@@ -57,5 +57,5 @@ def list_replaced_files(inventory: Inventory, addresses: Iterable[DocumentAddres
     return {
         (ids_by_level.get(address.levels[-1:]), address.data_source)
         for address in addresses
-        if address.data_source != BOOKKEEPING_DATA_SOURCE
+        if address.data_source not in INTERNAL_DATA_SOURCES
     }

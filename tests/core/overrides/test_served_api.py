@@ -66,6 +66,13 @@ def test_every_kind_of_write_is_effective_at_once_and_in_the_history(cloud: Clou
     assert cloud.read_key("workers") == [2, 2]
 
 
+def test_lookup_shows_the_author_of_a_write(cloud: Cloud, api: Api) -> None:
+    api.request_ok("PUT", build_url(2), {"workers": 7}, headers={"X-Configdb-Author": "lcm"})
+    api.request_ok("PUT", build_url(2), {"workers": 7, "debug": True}, headers={"X-Configdb-Author": "ansible"})
+    layers = cloud.cli("lookup", "workers", "--node", 2, "--explain", "-f", "json").json["layers"]
+    assert [layer["change"] and layer["change"]["author"] for layer in layers] == ["lcm", None]
+
+
 def test_first_override_of_one_key_reaches_all_nodes(cloud: Cloud, api: Api) -> None:
     """This is what ``override --key`` of tuning-box's client sends without ``--level``."""
     api.request_ok("PATCH", build_url(None, "overrides/keys/set"), [["keystone_url", "http://keystone.example.com"]])

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import asdict
-from datetime import UTC, datetime
 
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
-from configdb_sync.core.overrides.rules import MAX_HISTORY, NO_RULES, Change
 from tests.support.cloud import Cloud
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
@@ -113,13 +111,6 @@ def test_a_command_cannot_shorten_the_shared_history(cloud: Cloud) -> None:
     cloud.add_master().env.overrides.set("workers", 5, node=2)
     entries = cloud.cli("history", "list", "-f", "json").json["entries"]
     assert [entry["id"] for entry in entries if entry["type"] == "change"] == ["3", "2", "1"]
-
-
-def test_history_keeps_the_newest_changes() -> None:
-    rule_set, revisions = NO_RULES, range(1, MAX_HISTORY + 2)
-    for revision in revisions:
-        rule_set = rule_set.apply(Change(revision=revision, action="set", author="ann", time=datetime.now(UTC)))
-    assert [change.revision for change in rule_set.history] == list(revisions[1:])
 
 
 @pytest.mark.slow

@@ -411,7 +411,7 @@ class TestPastRuns:
             ("OK", "main", 1),
             ("OK", None, 6),
         ]
-        assert cli("history", "list", "--env", 6).out == "There are no runs or changes.\n"
+        assert cli("history", "list", "--env", 6).out == "There are no matching runs or changes.\n"
         assert len(cli("history", "list").out.splitlines()) == 4
         run_id = entries[1]["id"]
         result = cli("history", "show", run_id[:14])

@@ -53,7 +53,7 @@ def test_command_for_a_large_group_of_drifted_nodes_does_not_affect_other_nodes(
 
 @pytest.mark.slow
 def test_each_raw_override_shows_its_author(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """U27: all three keys are in one document, and the first change has dropped out of the history."""
+    """U27: all three keys are in one document, and the first change has moved to the archive."""
     monkeypatch.setattr(rules, "MAX_HISTORY", 2)
     cli("sync", "--from", create_node_trees(tmp_path / "trees", "1"))
     for author, key in (("ann", "a"), ("bob", "b"), ("eve", "c")):
@@ -62,7 +62,7 @@ def test_each_raw_override_shows_its_author(cli: CommandLine, tmp_path: Path, mo
     with run_tenant_service(cli.state) as (admin, _):
         for page in ("overrides", "nodes/1"):
             cells = re.findall(r'"Set by">(.*?)</bdi>', "".join(read_rows(admin, f"/environments/5/{page}")))
-            assert [re.sub("<.*?>", "", cell) for cell in cells] == ["document last written by eve", "bob", "eve"]
+            assert [re.sub("<.*?>", "", cell) for cell in cells] == ["ann", "bob", "eve"]
     assert "  by bob, " in cli("override", "list", "--details").out
 
 

@@ -443,13 +443,14 @@ class RemoteEnvironment:
         """Return a level's ETags without those that depend on configdb-sync's environment-wide metadata.
 
         A sync uses the ETags to skip unchanged nodes. The metadata changes whenever a node is added, so including it
-        would make all other nodes appear changed.
+        would make all other nodes appear changed. The same is true of the archive of older changes.
         """
         if self._bookkeeping_id is None or self._bookkeeping_id not in etags:
             return etags
         bookkeeping_etags = etags[self._bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        file_ids = {definition.id for definition in self._definitions.values()}
         return {
-            **etags,
+            **{definition_id: digests for definition_id, digests in etags.items() if definition_id in file_ids},
             self._bookkeeping_id: Etags(bookkeeping_etags.values, bookkeeping_etags.overrides, EMPTY_DIGEST),
         }
 

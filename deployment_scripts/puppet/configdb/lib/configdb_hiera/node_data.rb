@@ -7,8 +7,8 @@ module ConfigdbHiera
   # The index maps data source names to IDs, and is refreshed when its TTL expires. The embedded server also provides
   # the digests of all documents, so only changed ones are fetched. With tuning-box, each document is fetched again.
   class NodeData
-    # The data source for rules and sync metadata, which does not correspond to a file.
-    BOOKKEEPING_DATA_SOURCE = 'bookkeeping'
+    # The data sources for rules, sync metadata and older changes, which do not correspond to files.
+    INTERNAL_DATA_SOURCES = %w[bookkeeping bookkeeping-history].freeze
 
     # `api_factory` returns an Api, and is called only if a request is needed. `level_path` is like `nodes/3/`.
     def initialize(settings, api_factory, cache, level_path, clock, on_warning)
@@ -21,7 +21,7 @@ module ConfigdbHiera
     # Returns the effective data of a data source, or nil if it is missing or empty. An index that is older than
     # `file_mtime`, the modification time of the node's file, is refreshed first. Raises Error.
     def document(name, file_mtime = nil)
-      return nil if name == BOOKKEEPING_DATA_SOURCE
+      return nil if INTERNAL_DATA_SOURCES.include?(name)
       @index ||= read_cached_index
       refresh_index if index_stale?(file_mtime)
       id = @index['ids'][name]
