@@ -16,6 +16,7 @@ from configdb_sync.configdb.client.model import (
     DocumentEdit,
     DocumentVersion,
     StoredEnvironment,
+    TaggedDocument,
 )
 from configdb_sync.errors import (
     ConcurrentChangeError,
@@ -143,6 +144,7 @@ def update_document(
     kind: str = VALUES,
     reason: str | None = None,
     reread: bool = False,
+    known: TaggedDocument | None = None,
 ) -> DocumentEdit:
     """Read a document, apply ``transform`` and write the result.
 
@@ -152,6 +154,8 @@ def update_document(
         reason: The comment to record in the history if the user did not provide a comment.
         reread: On a server without ETags, read the document again just before writing, and retry if it has changed. Use
             this if ``transform`` sends requests, because the delay makes a concurrent change more likely.
+        known: The result of an earlier read. If it has an ETag, it replaces the first read, because the server rejects
+            the write if the document has changed since. Use it only if ``transform`` changes the document.
 
     Raises:
         ConcurrentChangeError: Every attempt conflicted with another client's write.
@@ -161,7 +165,10 @@ def update_document(
     stored_format = get_stored_format(address.data_source, address.levels, kind)
     rejected_change: DocumentEdit | None = None
     for _ in range(_MAX_WRITE_ATTEMPTS):
-        current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind)
+        if known is not None and known.etag is not None and rejected_change is None:
+            current_document, etag = known
+        else:
+            current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind)
         if rejected_change is not None and is_json_equal(current_document, rejected_change.after):
             return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
         if stored_format is not None:

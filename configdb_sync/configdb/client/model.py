@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from operator import attrgetter
-from typing import Annotated, TypeAlias
+from typing import Annotated, NamedTuple, TypeAlias
 
 import msgspec
 
@@ -85,6 +85,13 @@ class HierarchyLevel(msgspec.Struct, frozen=True):
     """A hierarchy level and its values in one environment, such as ``nodes`` and the node IDs."""
 
     values: tuple[str, ...]
+
+
+class TaggedDocument(NamedTuple):
+    """A document as it was read, and its ETag if the server sent one."""
+
+    document: dict[str, Json]
+    etag: str | None
 
 
 class Etags(msgspec.Struct, frozen=True):

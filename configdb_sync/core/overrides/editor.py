@@ -14,6 +14,7 @@ from itertools import chain, islice
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -200,7 +201,8 @@ class OverrideEditor(OverrideView):
                 self._require_access().record_blocked(plan.blocked)
             # The change is now committed. If a node cannot be rendered, the error is reported and the next sync repairs
             # the node.
-            errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
+            with LargeBlockCache().activate():
+                errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
             return replace(plan.result, errors=errors)
         raise _build_contention_error()
 

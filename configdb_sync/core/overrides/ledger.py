@@ -91,8 +91,9 @@ class Ledger:
 
     Attributes:
         revision: The revision of the rules that was last rendered.
-        rendered: The blocks that were rendered from rules or inherited overrides. Every other block is a raw override.
-        pending: Blocks that are about to be written, so that they are recognized after a crash.
+        rendered: The blocks that were rendered from rules or inherited overrides, or are about to be written. Every
+            other block is a raw override.
+        pending: The blocks that release 0.1.4 or earlier was about to write when it was interrupted.
         synced: Digests of the overridden keys in the files after the last sync. See ``tracking.pending.digest_files``.
     """
 

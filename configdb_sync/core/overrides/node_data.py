@@ -12,6 +12,7 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
+from configdb_sync.configdb.client.model import TaggedDocument
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS, is_derived_key, list_input_keys
 from configdb_sync.core.overrides.ledger import KeyDigest, Ledger
@@ -90,6 +91,10 @@ class NodeData:
             ``watch`` command. Otherwise None.
         hiding_blocks: The blocks that hide derived keys, highest priority first. They are not restricted to ``keys``,
             because they affect the overrides of other keys. See ``hidden_results``.
+        stored_overrides: Some of the node's override documents by data source, complete and as they were read. A
+            rendering is written on top of them, which saves reading them again.
+        stored_ledger: The JSON text and the ETag of the complete ledger, for the same purpose. The parsed document
+            would take five times as much memory.
     """
 
     node: Node
@@ -103,6 +108,8 @@ class NodeData:
     missing_types: frozenset[str] = frozenset()
     last_synced: frozenset[KeyDigest] | None = field(default=None, repr=False)
     hiding_blocks: tuple[HidingBlock, ...] = field(default=(), repr=False)
+    stored_overrides: Mapping[str, TaggedDocument] = field(default_factory=dict, repr=False, compare=False)
+    stored_ledger: tuple[str, str | None] = field(default=("{}", None), repr=False, compare=False)
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:

@@ -153,6 +153,10 @@ class Rendering:
         """Return whether a data source's rendered blocks differ from the stored ones."""
         return not is_json_equal(self.data.rendered.get(source, {}), self.overrides.get(source, {}))
 
+    def is_block_changed(self, source: str, key: str) -> bool:
+        """Return whether one rendered block differs from the stored block."""
+        return not is_json_equal(get_value(self.data.rendered, (source, key)), get_value(self.overrides, (source, key)))
+
     def update_document(self, source: str, document: Document) -> dict[str, Json]:
         """Return the node's override document with the rendered blocks updated and the raw overrides unchanged.
 

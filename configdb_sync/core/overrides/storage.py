@@ -7,6 +7,7 @@ level. This layout avoids an additional data source, which tuning-box 0.1.0 coul
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -16,7 +17,7 @@ from functools import cache, partial
 import msgspec
 
 from configdb_sync.basics.common import failpoints, formats
-from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Document, Json, dumps, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath, parse_level_path
 from configdb_sync.basics.hiera import hierarchy
@@ -24,7 +25,7 @@ from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.document_cache import DocumentCache
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, TaggedDocument
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.archive import HistoryArchive
@@ -235,16 +236,24 @@ class OverrideStorage:
             self.client.get_overrides(self.environment_id, levels, self.definitions[BOOKKEEPING_DATA_SOURCE])
         )
 
-    def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger], *, reread: bool = False) -> None:
+    def update_ledger(
+        self,
+        levels: LevelPath,
+        update: Callable[[Ledger], Ledger],
+        *,
+        reread: bool = False,
+        known: TaggedDocument | None = None,
+    ) -> None:
         """Apply ``update`` to a node's ledger, which records its rendered and synced overrides.
 
-        ``update`` is called again after a concurrent write. See ``changes.update_document`` for ``reread``.
+        ``update`` is called again after a concurrent write. See ``changes.update_document`` for the other arguments.
         """
         self._update_overrides_document(
             levels,
             BOOKKEEPING_DATA_SOURCE,
             lambda document: update(Ledger.from_document(document)).to_document(),
             reread=reread,
+            known=known,
         )
 
     def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
@@ -254,14 +263,16 @@ class OverrideStorage:
         is added to the ledger before it is written, and remains listed until it has been removed. For example,
         changing the ``debug`` block from A to B takes three writes:
 
-        =========================  ========  ============  ===========
-        after                      document  ``rendered``  ``pending``
-        =========================  ========  ============  ===========
+        =========================  ========  ======
+        after                      document  ledger
+        =========================  ========  ======
         (at first)                 A         A
-        1. announcing the block    A         A             B
-        2. writing the document    B         A             B
+        1. announcing the block    A         A, B
+        2. writing the document    B         A, B
         3. recording the result    B         B
-        =========================  ========  ============  ===========
+        =========================  ========  ======
+
+        If there is no block A, the third step only checks that another master has not removed B from the ledger.
 
         Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
         """
@@ -273,34 +284,46 @@ class OverrideStorage:
         )
         added_blocks = new_blocks - ledger.rendered
         obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
-        # Also clear any pending entries that an interrupted write left for these data sources.
-        finished_blocks = added_blocks | {block for block in ledger.pending if block.data_source in sources}
+        finished_blocks = {block for block in ledger.pending if block.data_source in sources}
         if revision < ledger.revision and (added_blocks or obsolete_blocks):
             self._confirm_revision(revision)
         if added_blocks:
+            ledger_text, etag = rendering.data.stored_ledger
             self.update_ledger(
-                levels, lambda stored: replace(stored, revision=revision, pending=stored.pending | added_blocks)
+                levels,
+                lambda stored: replace(stored, revision=revision, rendered=stored.rendered | added_blocks),
+                known=TaggedDocument(json.loads(ledger_text), etag),
             )
             failpoints.hit("render-announced")
         changed_sources = self._write_changed_documents(rendering, sources)
+        # A block that another master had announced may have been written here too.
+        written_blocks = added_blocks | {
+            block
+            for block in new_blocks
+            if block.data_source in changed_sources and rendering.is_block_changed(block.data_source, block.key)
+        }
 
         def record_written_blocks(ledger: Ledger) -> Ledger:
             # Another master may have rendered the node in the meantime. Apply only the difference to the ledger, and
             # keep the entries for blocks that are still stored.
             stored_blocks = self._select_stored_blocks(levels, (obsolete_blocks | finished_blocks) - new_blocks)
-            rendered = (ledger.rendered - obsolete_blocks) | added_blocks | stored_blocks
+            rendered = (ledger.rendered - obsolete_blocks) | written_blocks | stored_blocks
             return replace(ledger, revision=revision, rendered=rendered, pending=ledger.pending - finished_blocks)
 
-        if obsolete_blocks or finished_blocks:
+        is_changed = bool(changed_sources or added_blocks or obsolete_blocks or finished_blocks)
+        if is_changed:
             self.update_ledger(levels, record_written_blocks, reread=True)
-        return bool(changed_sources or obsolete_blocks or finished_blocks)
+        return is_changed
 
     def _write_changed_documents(self, rendering: Rendering, sources: Collection[str]) -> list[str]:
         """Store the override documents whose rendered blocks have changed, and return their data sources."""
         node = rendering.data.node
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
-            self._update_overrides_document(node.levels, source, partial(rendering.update_document, source))
+            known = rendering.data.stored_overrides.get(source)
+            self._update_overrides_document(
+                node.levels, source, partial(rendering.update_document, source), known=known
+            )
             _LOG.debug(
                 "node %s: stored the overrides of %s, because the values from rules have changed", node.id, source
             )
@@ -351,12 +374,12 @@ class OverrideStorage:
         """
         documents = DocumentCache(self.client, self.environment_id)
 
-        def read_level(levels: LevelPath) -> dict[str, tuple[Document, Document]]:
+        def read_level(levels: LevelPath) -> dict[str, tuple[Document, TaggedDocument]]:
             etags = self.client.get_etags(self.environment_id, levels)
             return {
                 name: (
                     documents.read(levels, definition_id, "values", etags),
-                    documents.read(levels, definition_id, "overrides", etags),
+                    documents.read_with_etag(levels, definition_id, "overrides", etags),
                 )
                 for name, definition_id in self.definitions.items()
                 if name != BOOKKEEPING_DATA_SOURCE or levels
@@ -365,7 +388,7 @@ class OverrideStorage:
         read_outer_level = cache(read_level)
         for node in nodes:
             node_documents = read_level(node.levels)
-            bookkeeping, ledger_document = node_documents.pop(BOOKKEEPING_DATA_SOURCE, ({}, {}))
+            bookkeeping, (ledger_document, ledger_etag) = node_documents.pop(BOOKKEEPING_DATA_SOURCE, ({}, ({}, None)))
             formats.NODE_BOOKKEEPING.check(bookkeeping)
             values = {name: level_values for name, (level_values, _) in node_documents.items()}
             node_hierarchy = hierarchy.from_json(bookkeeping.get(HIERARCHY_KEY))
@@ -377,16 +400,27 @@ class OverrideStorage:
                 *(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))),
                 node_documents,
             ]
-            yield NodeData.from_documents(
+            data = NodeData.from_documents(
                 node,
                 source_order.hierarchy,
-                {name: [level[name] for level in documents_by_depth] for name in source_order.data_sources},
+                {
+                    name: [_omit_etag(*level[name]) for level in documents_by_depth]
+                    for name in source_order.data_sources
+                },
                 Ledger.from_document(ledger_document),
                 keys,
                 gaps=source_order.gaps,
                 missing_types=find_missing_types(node, source_order.facts.scope, node_hierarchy.option_types),
                 can_render=self.can_render,
             )
+            # A change holds the data of all nodes in memory, so keep only the documents that it is likely to write.
+            stored_overrides = {
+                name: overrides
+                for name, (_, overrides) in node_documents.items()
+                if data.values.get(name) or data.rendered.get(name) or not overrides.document
+            }
+            stored_ledger = dumps(ledger_document), ledger_etag
+            yield replace(data, stored_overrides=stored_overrides, stored_ledger=stored_ledger)
 
     def has_overrides(self, levels: LevelPath) -> bool:
         """Return whether a level has a raw override, or a ledger (a record of rendered and synced overrides)."""
@@ -416,10 +450,18 @@ class OverrideStorage:
                 yield document[address.key]
 
     def _update_overrides_document(
-        self, levels: LevelPath, source: str, update: changes.Transform, *, reread: bool = False
+        self,
+        levels: LevelPath,
+        source: str,
+        update: changes.Transform,
+        *,
+        reread: bool = False,
+        known: TaggedDocument | None = None,
     ) -> None:
         address = self._build_address(levels, source)
-        changes.update_document(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread)
+        changes.update_document(
+            self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread, known=known
+        )
 
     def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
         """Return the addresses of all raw overrides, without reading any node's values."""
@@ -450,3 +492,7 @@ class OverrideStorage:
         if source not in self.definitions:
             raise UnknownNameError(f"environment {self.environment_id} has no data source {source!r}")
         return DocumentAddress(self.environment_id, levels, source, self.definitions[source], innermost=True)
+
+
+def _omit_etag(values: Document, overrides: TaggedDocument) -> tuple[Document, Document]:
+    return values, overrides.document

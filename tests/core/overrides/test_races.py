@@ -226,3 +226,23 @@ def test_purge_that_loses_a_race_fails_and_can_be_repaired(cloud: Cloud) -> None
     assert cloud.cli("tenant", "repair").code == 0
     cloud.sync()
     assert (len(cloud.env.overrides.list()), cloud.read(1)["nova"]["port"]) == (0, 1)
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize("is_announced", [False, True])
+def test_new_block_is_listed_again_if_another_master_clears_the_ledger(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch, *, is_announced: bool
+) -> None:
+    """Otherwise, the block would become a raw override. A third master may have announced it first."""
+    write_documents = OverrideStorage._write_changed_documents
+    if is_announced:
+        cloud.env.overrides.set("workers", 4, node=1)
+        cloud.put_overrides(1, "astute", {})
+
+    def clear_ledger_and_write(storage: OverrideStorage, *arguments: Any) -> list[str]:
+        cloud.put_overrides(1, "bookkeeping", {})
+        return write_documents(storage, *arguments)
+
+    monkeypatch.setattr(OverrideStorage, "_write_changed_documents", clear_ledger_and_write)
+    cloud.env.overrides.set("workers", 4, node=1)
+    assert [type(status.override) for status in cloud.env.overrides.list()] == [Rule]

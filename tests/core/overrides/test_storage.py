@@ -12,6 +12,7 @@ from configdb_sync.api import Secret
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.overrides.rules import DamagedRulesError
 from configdb_sync.core.overrides.secrets import mask_bookkeeping
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow
@@ -132,3 +133,25 @@ def test_rules_document_is_shown_with_only_its_secrets_masked() -> None:
     rules: Any = [{"key": ["nova", "db_password"], "value": "hunter"}, {"key": ["motd"], "value": "welcome"}]
     text = str(mask_bookkeeping({"rules": rules}, Masker(b"key")))
     assert ("hunter" in text, "welcome" in text) == (False, True)
+
+
+@sqlite_only
+def test_new_rule_reads_and_writes_each_document_as_rarely_as_possible(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The number of requests for each node determines the time of ``override set --all`` in a large cloud."""
+    cloud.env.overrides.set("nova.port", 2, all_nodes=True)
+    requests: list[str] = []
+    send = InProcessTransport.send
+
+    def send_and_record(transport: InProcessTransport, request: HttpRequest) -> HttpResponse:
+        if "/nodes/2/" in request.path and "/overrides" in request.path:
+            requests.append(request.method)
+        return send(transport, request)
+
+    monkeypatch.setattr(InProcessTransport, "send", send_and_record)
+    cloud.env.overrides.set("workers", 4, node=2)
+    # The masker and the plan read the documents. The ledger is then written, the block is written, and the ledger is
+    # checked.
+    assert requests[requests.index("PUT") - 2 :] == ["GET", "GET", "PUT", "PUT", "GET"]
+    assert requests.count("GET") == 4
