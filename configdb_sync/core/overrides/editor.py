@@ -540,6 +540,8 @@ class OverrideEditor(OverrideView):
                             changed_nodes[data.node.id] = ChangedNode.build(
                                 rendering, self._get_tracked(data.node).keys, is_missing=is_missing
                             )
+                if not nodes:
+                    break
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.is_same_version(rule_set) and not conflicts:
                     break

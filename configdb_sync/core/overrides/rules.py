@@ -5,6 +5,7 @@ The document also contains the change history and the rollout attempts (see the 
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
@@ -15,7 +16,7 @@ from typing import Annotated, Literal, NamedTuple, TypeAlias, get_args
 import msgspec
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value, loads
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_level_path, natural_sort_key
 from configdb_sync.basics.common.redaction import describe_validation_error
@@ -136,7 +137,8 @@ class Rule:
     def __post_init__(self) -> None:
         # If a field is missing from the stored rule, msgspec does not set its default on the instance. Set it here, or
         # the field would be omitted from the digest and from the next write.
-        vars(self).update({member.name: getattr(self, member.name) for member in fields(self)})
+        for name in self.__dataclass_fields__.keys() - vars(self).keys():
+            vars(self)[name] = getattr(self, name)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Rule) and self.digest == other.digest
@@ -617,7 +619,9 @@ class RuleSet:
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
         field_names = [member.name for member in fields(Rule)]
-        return formats.RULES.add_version({**loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names})
+        return formats.RULES.add_version(
+            {**json.loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names}
+        )
 
     def apply(self, change: Change) -> RuleSet:
         """Return the rule set after a change."""
@@ -692,7 +696,10 @@ def _has_complete_rules(document: Document) -> bool:
     )
     fallbacks = (rule for failure in document.get("failures", ()) for rule in failure.get("fallbacks", ()))
     stable_rules = (rule for entry in document.get("stable", ()) for rule in entry.get("rules", ()))
-    return isinstance(field_names, list) and all(
-        rule.keys() == set(map(str, field_names)) and rule["scope"].keys() >= scope_fields
+    if not isinstance(field_names, list):
+        return False
+    rule_fields = set(map(str, field_names))
+    return all(
+        rule.keys() == rule_fields and rule["scope"].keys() >= scope_fields
         for rule in (*document["rules"], *past_rules, *fallbacks, *stable_rules)
     )

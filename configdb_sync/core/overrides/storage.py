@@ -190,7 +190,7 @@ class OverrideStorage:
 
         If the history has become too long, its older changes are archived first.
 
-        The document is then read back to confirm the write:
+        Unless the server has accepted the condition, the document is then read back to confirm the write:
 
         - Normally, the write is confirmed if its history entry is present, even if someone else has written since.
         - If ``has_history_entry`` is false, the stored rules must match ``rule_set``. Someone else's later write can
@@ -217,6 +217,8 @@ class OverrideStorage:
         with suppress(PreconditionError):
             definition = self.definitions[BOOKKEEPING_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
+            if etag is not None:
+                return True
         stored = self.read_rules()
         if has_history_entry:
             return rule_set.history[-1] in stored.history

@@ -232,3 +232,9 @@ def test_change_concerns_overlapping_keys(changed_key: str, key: str, *, expecte
     change = build_change(added=(build_rule(changed_key, 1),))
     variants = (change, replace(change, added=(), removed=change.added), ArchivedChange.from_change(change))
     assert [variant.concerns(parse_key(key)) for variant in variants] == [expected] * 3
+
+
+def test_accepted_conditional_write_is_not_read_back(storage: OverrideStorage, monkeypatch: pytest.MonkeyPatch) -> None:
+    document, etag = storage.read_rules_document()
+    monkeypatch.delattr(OverrideStorage, "read_rules_document")
+    assert storage.write_rules(rules.NO_RULES.apply(build_change()), document, etag)
