@@ -8,11 +8,12 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import requests
 import yaml
 
 from benchmarks.measurement import Measurement, Summary, compare_rounds, main
-from benchmarks.processes import CLI, Usage, measure_command
-from benchmarks.servers import run_configdb
+from benchmarks.processes import CLI, Usage, measure_command, time_call
+from benchmarks.servers import run_configdb, run_tenant_service
 from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import format_key
@@ -51,7 +52,8 @@ def _measure_rule_overhead(directory: Path, node_count: int, rounds: int) -> Ite
         "additional requests", _count_sync_requests(cloud_dir) - _count_sync_requests(baseline_dir), "", maximum=5
     )
 
-    shutil.copytree(cloud_dir / "state", directory / "bare")
+    for name in ("bare", "http"):
+        shutil.copytree(cloud_dir / "state", directory / name)
     baseline = measure_command(
         sys.executable, "-m", "benchmarks.bare_override", directory / "bare", str(ENVIRONMENT_ID)
     )
@@ -60,10 +62,25 @@ def _measure_rule_overhead(directory: Path, node_count: int, rounds: int) -> Ite
     yield Measurement(
         "override set --all / reads and writes alone", override_set.seconds / baseline.seconds, maximum=4, detail=detail
     )
+    seconds = _time_rule_over_http(directory / "http")
+    yield Measurement(
+        "PUT of a rule for all nodes / reads and writes alone",
+        seconds / baseline.seconds,
+        maximum=4,
+        detail=f"{seconds:.1f} s and {baseline.seconds:.1f} s",
+    )
     idle_sync, _ = usage_pairs[0]
     usages |= {"override list": _measure_cli(cloud_dir, "override", "list"), "an idle sync": idle_sync}
     for name, usage in usages.items():
         yield Measurement(f"peak memory of {name}", usage.peak_mb, "MB", maximum=200, detail=str(usage))
+
+
+def _time_rule_over_http(state_dir: Path) -> float:
+    """Return the seconds in which a tool sets the same rule as ``override set debug=true --all``."""
+    with run_tenant_service(state_dir) as server:
+        url = f"{server.url}/environments/{ENVIRONMENT_ID}/rules/tool"
+        body = {"overrides": [{"key": "debug", "value": True, "all": True}]}
+        return time_call(lambda: requests.put(url, json=body, headers=server.headers, timeout=600).raise_for_status())
 
 
 def choose_assignments(hiera_dir: Path) -> list[str]:

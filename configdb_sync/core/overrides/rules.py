@@ -304,6 +304,10 @@ class Change:
         keys = [*(rule.key for rule in self.changed_rules), *((block.key,) for block in self.blocks)]
         return list(dict.fromkeys(keys))
 
+    def affects(self, rule: Rule) -> bool:
+        """Return whether the change set or removed a rule with the same scope and key as ``rule``."""
+        return any((changed.scope, changed.key) == (rule.scope, rule.key) for changed in self.changed_rules)
+
     def concerns(self, key: KeyPath) -> bool:
         """Return whether the change concerns a key, one of its parents or a key inside it.
 

@@ -25,7 +25,9 @@ from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client import edits
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, StoredEnvironment
-from configdb_sync.core.overrides.rules import BlockID, DamagedRulesError
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.rules import BlockID, DamagedRulesError, Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.queries.key_readers import ExplainedReader, KeyReaders
 
@@ -44,7 +46,7 @@ class LayerOutcome(StrEnum):
 
 
 class ExplainedChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The history entry that wrote a top-level key to a document, such as another tool's API write (U17).
+    """The history entry that wrote a key to a document, or set the rule for it, such as a tool's API write (U17).
 
     ``id`` is the number that ``history show`` accepts.
     """
@@ -59,8 +61,8 @@ class ExplainedChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A document that contains the top-level key of a lookup, such as ``rabbit`` for ``rabbit.user``.
 
-    ``value`` is omitted if the document does not contain the full key. ``change`` is null if a sync or a rule wrote
-    the top-level key, or if the history does not have the write.
+    ``value`` is omitted if the document does not contain the full key. ``change`` is null if the value came from
+    Fuel, or if the history does not have the change.
     """
 
     data_source: str
@@ -292,23 +294,42 @@ def _explain_layers(
             # therefore have no effect, even in a merging lookup.
             if outcome is not LayerOutcome.HIDDEN:
                 outcome = LayerOutcome.COVERED
-    changes = {} if client is None or environment is None else _explain_changes(client, environment.id, blocks)
+    changes: dict[BlockID, ExplainedChange] = {}
+    if client is not None and environment is not None:
+        node = Node.from_facts(settings.order.facts, settings.levels)
+        changes = _explain_changes(OverrideStorage.open(client, environment.id), node, path, blocks)
     return [msgspec.structs.replace(layer, change=changes.get(block_id)) for block_id, layer in layers.items()]
 
 
 def _explain_changes(
-    client: ConfigDBClient, environment_id: int, blocks: Mapping[BlockID, Json]
+    storage: OverrideStorage, node: Node, path: KeyPath, blocks: Mapping[BlockID, Json]
 ) -> dict[BlockID, ExplainedChange]:
-    """Return who wrote each of these blocks, as far as the history shows."""
-    storage = OverrideStorage.open(client, environment_id)
+    """Return who wrote each of these blocks, or set the rule that put ``path`` in it, as far as the history shows."""
     try:
-        changes = storage.find_last_changes(storage.read_rules(), blocks)
+        rule_set = storage.read_rules()
     except DamagedRulesError:
         return {}  # With `show_secrets`, a lookup does not otherwise need the rules.
+    changes = storage.find_last_changes(rule_set, blocks)
+    for block_id, block in blocks.items():
+        _, levels, kind, _ = block_id
+        if block_id not in changes and (levels, kind) == (node.levels, OVERRIDES):
+            rule = _find_applied_rule(rule_set.rules, node, path, block)
+            if rule and (change := next((item for item in storage.iter_changes(rule_set) if item.affects(rule)), None)):
+                changes[block_id] = replace(change, reason=change.reason or rule.reason)
     return {
         block_id: ExplainedChange(str(change.revision), change.action, change.author, change.time, change.reason)
         for block_id, change in changes.items()
     }
+
+
+def _find_applied_rule(rules: Iterable[Rule], node: Node, path: KeyPath, block: Json) -> Rule | None:
+    """Return the rule with the highest precedence whose value for ``path`` is in a node's overridden block."""
+    for rule in sorted(rules, key=lambda rule: rule.precedence, reverse=True):
+        if rule.scope.matches(node) and is_overlapping(rule.key, path):
+            longer_path = max(rule.key, path, key=len)
+            if is_json_equal(get_value(block, longer_path[1:]), get_value(rule.target, longer_path[len(rule.key) :])):
+                return rule
+    return None
 
 
 def _try_other_merges(

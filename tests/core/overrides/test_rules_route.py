@@ -77,6 +77,22 @@ def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud
     assert entry["details"] == {"name": "ansible", "change": 1, "keys": ["nova.port", "workers"]}
 
 
+def test_lookup_names_the_author_of_the_rule_that_wins(cloud: Cloud, api: AdminEndpoint) -> None:
+    """U17."""
+    api("PUT", URL, {"overrides": [PORT], "reason": "ticket 7"})
+    cloud.env.overrides.set("nova.port", 9, all_nodes=True)
+
+    def list_authors(node_id: int, key: str) -> list[tuple[str, str | None]]:
+        layers = api.get(f"/environments/5/lookup?node={node_id}&key={key}").json["layers"]
+        return [(layer["change"]["author"], layer["change"]["reason"]) for layer in layers if layer["change"]]
+
+    assert (list_authors(2, "nova.port"), list_authors(1, "nova.port")) == (
+        [("anonymous", "ticket 7")],
+        [("alice", None)],
+    )
+    assert list_authors(2, "nova.db_password") == []
+
+
 def test_put_removes_only_the_rules_that_its_set_no_longer_has(cloud: Cloud, api: AdminEndpoint) -> None:
     cloud.env.overrides.set("workers", 3, node=1)
     put(api, PORT | {"role": "controller"}, url="/environments/5/rules/team/puppet")
