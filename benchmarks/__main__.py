@@ -21,6 +21,7 @@ PEERS = {
     "status_page": ("browser",),
     "sync": ("postgresql",),
     "tenants": ("postgresql",),
+    "tool_writes": ("postgresql",),
 }
 """The Debian programs that each benchmark needs, as named in ``script/support/peers.py``."""
 

@@ -68,7 +68,7 @@ class BenchmarkedServer:
     def upload(self, document_name: str, environment_id: int = 1, node_count: int = NODE_COUNT) -> None:
         """Store the named document on each node."""
         body = build_document(DOCUMENT_BYTES[document_name])
-        for path in self._list_document_paths(document_name, environment_id, node_count):
+        for path in self.list_document_paths(document_name, environment_id, node_count):
             self._session.put(self._server.url + path, data=body, timeout=60).raise_for_status()
 
     def build_put_workload(self, document_name: str) -> Workload:
@@ -77,7 +77,7 @@ class BenchmarkedServer:
         return Workload(
             self._server.port,
             "PUT",
-            self._list_document_paths(document_name, environment_id=1, node_count=NODE_COUNT),
+            self.list_document_paths(document_name, environment_id=1, node_count=NODE_COUNT),
             self._server.headers,
             body,
         )
@@ -90,12 +90,15 @@ class BenchmarkedServer:
 
     def build_get_workload(self, document_name: str, environment_id: int = 1, node_count: int = NODE_COUNT) -> Workload:
         """Return requests for effective data."""
-        paths = [f"{path}?effective" for path in self._list_document_paths(document_name, environment_id, node_count)]
+        paths = [f"{path}?effective" for path in self.list_document_paths(document_name, environment_id, node_count)]
         return Workload(self._server.port, "GET", paths, self._server.headers)
 
-    def _list_document_paths(self, document_name: str, environment_id: int, node_count: int) -> list[str]:
+    def list_document_paths(
+        self, document_name: str, environment_id: int, node_count: int, kind: str = "values"
+    ) -> list[str]:
+        """Return the URL path of the named document's values or overrides on each node."""
         # tuning-box would redirect a request that names the definition instead of its ID.
-        suffix = f"resources/{self._definition_ids[document_name]}/values"
+        suffix = f"resources/{self._definition_ids[document_name]}/{kind}"
         return [f"/environments/{environment_id}/nodes/{node_id}/{suffix}" for node_id in range(node_count)]
 
     def _post(self, path: str, body: Any) -> Any:
@@ -104,9 +107,11 @@ class BenchmarkedServer:
         return response.json()
 
 
-def compare_rates(name: str, workload: Workload, baseline: Workload, rounds: int, **fields: Any) -> Measurement:
-    """Return the median ratio of two request rates, measured in alternating slices."""
-    rates, baseline_rates = measure_rates([workload, baseline], seconds=0.5, rounds=rounds)
+def compare_rates(
+    name: str, workload: Workload, baseline: Workload, rounds: int, *, seconds: float = 0.5, **fields: Any
+) -> Measurement:
+    """Return the median ratio of two request rates, measured in alternating slices of ``seconds``."""
+    rates, baseline_rates = measure_rates([workload, baseline], seconds=seconds, rounds=rounds)
     detail = f"{statistics.median(rates):.0f} and {statistics.median(baseline_rates):.0f} requests/s"
     return Measurement(name, statistics.median(map(operator.truediv, rates, baseline_rates)), detail=detail, **fields)
 

@@ -1,0 +1,56 @@
+"""Another tool's PUT of a node's overrides on 200 synced nodes, relative to tuning-box 0.1.0.
+
+The servers are set up as in ``bench_server``. Only our server locks the environment, adds a history entry, computes the
+warnings, renders the rules and updates the status. Its state database is SQLite.
+"""
+
+from __future__ import annotations
+
+import json
+import tempfile
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+
+from benchmarks.bench_server import BenchmarkedServer, compare_rates
+from benchmarks.load import COUNTER, Workload
+from benchmarks.measurement import Measurement, main, require
+from benchmarks.processes import CLI, measure_command
+from benchmarks.servers import run_configdb, run_tuning_box
+from benchmarks.trees import ENVIRONMENT_ID, write_environment
+from tests.peers import postgresql, tuning_box
+
+BODY = json.dumps({"deployment_mode": COUNTER}).encode()
+
+
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the ratio of the request rates, with 10 nodes in a quick run."""
+    require(postgresql.get_skip_reason() or tuning_box.get_skip_reason())
+    node_count, rounds = (200, 12) if full else (10, 2)
+    with ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        cluster = stack.enter_context(postgresql.run_cluster(durable=True))
+        trees, state = directory / "trees", directory / "state"
+        options = ("--configdb-database", cluster.create("configdb"))
+        write_environment(trees, node_count, ENVIRONMENT_ID)
+        measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, "--state", state, *options)
+        server = stack.enter_context(run_configdb(state, *options, "--workers", "2"))
+        node_ids = range(1, node_count + 1)
+        paths = [f"/environments/{ENVIRONMENT_ID}/nodes/{node_id}/resources/astute/overrides" for node_id in node_ids]
+
+        baseline = BenchmarkedServer(stack.enter_context(run_tuning_box(cluster.create("tuning_box"), directory)))
+        baseline.upload("small", node_count=node_count)
+        baseline_paths = baseline.list_document_paths("small", 1, node_count, "overrides")
+        yield compare_rates(
+            f"PUT of a node's overrides on {node_count} synced nodes, rate / tuning-box",
+            Workload(server.port, "PUT", paths, server.headers, BODY),
+            replace(baseline.build_put_workload("small"), paths=baseline_paths, body=BODY),
+            rounds,
+            seconds=2.0,
+            minimum=0.06,
+        )
+
+
+if __name__ == "__main__":
+    main(measure)
