@@ -19,8 +19,8 @@ from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.file_edit import describe_origin
-from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawResult
+from configdb_sync.core.overrides.raw_warnings import format_warnings
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.service_options import describe_ensure_change
@@ -230,15 +230,9 @@ def _group_rules(rules: Iterable[Rule]) -> Iterable[list[Rule]]:
 
 
 def _format_warnings(result: ChangeResult, omitted_kinds: Collection[WarningKind] = ()) -> Iterator[Note]:
-    node_ids_by_message: dict[str, dict[str, None]] = defaultdict(dict)
-    for warning, node_ids in result.warnings.items():
-        if warning.kind not in omitted_kinds:
-            node_ids_by_message[warning.message] |= dict.fromkeys(node_ids)
-    for message, ids in node_ids_by_message.items():
-        yield Note(f"Warning: {message} ({format_node_ids(list(ids))})" if ids else f"Warning: {message}")
-    for status in result.statuses:
-        if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
-            yield Note(f"Warning: the raw override of {format_key(status.key)} has no effect on any node.")
+    warnings = {warning: ids for warning, ids in result.warnings.items() if warning.kind not in omitted_kinds}
+    for line in format_warnings(warnings, "`configdb-sync override set KEY=VALUE --node NODE`"):
+        yield Note(f"Warning: {line}")
 
 
 def format_override_status(status: OverrideStatus) -> Iterator[str]:

@@ -15,13 +15,13 @@ from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import open_client
-from configdb_sync.configdb.client.model import OVERRIDES, ChangeAuthor, DocumentEdit
+from configdb_sync.configdb.client.model import ChangeAuthor, DocumentEdit
 from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
 from configdb_sync.configdb.server.messages import Authorship
 from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
-from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.raw_documents import RawEditor, build_history_only_request
+from configdb_sync.core.overrides.raw_warnings import format_warnings
 from configdb_sync.core.overrides.validation import check_reason
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -68,9 +68,9 @@ class SessionHooks:
     def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[list[str]]:
         """Lock the environment while the ``with`` block writes a document, and then record the write.
 
-        As with ``config override``, the write is added to the history and the rules are reapplied. Without the lock,
-        the document could change while a stage is syncing the same node, which could make the stage fail. Raises
-        ``RequestError`` on failure.
+        As with ``config override``, the write is added to the history, the rules are reapplied, and the same warnings
+        are reported (U47). Without the lock, the document could change while a stage is syncing the same node, which
+        could make the stage fail. Raises ``RequestError`` on failure.
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
             editor = documents.editor
@@ -83,16 +83,16 @@ class SessionHooks:
             check_reason(authorship.comment)
             editor.check_writable(address.data_source)
             editor.read_rules()
-            before, _ = documents.read(address, kind)
+            before, old_rendered = documents.read(address, kind)
             warnings: list[str] = []
             yield warnings
             try:
                 after, _ = documents.read(address, kind)
-                if kind == OVERRIDES:
-                    warnings += describe_literal_keys(after)
                 edit = DocumentEdit(address, kind, before, after)
                 request = build_history_only_request(_ACTION, authorship.comment)
-                errors = documents.record_and_render([edit], request, {*before, *after}).errors
+                edit_warnings, errors = documents.record_write(edit, old_rendered, request)
+                rules_route = f"PUT /environments/{location.environment_id}/rules/NAME on the admin endpoint"
+                warnings += format_warnings(edit_warnings, rules_route)
             except ConfigDBSyncError as error:
                 errors = (error,)
             if errors:

@@ -16,6 +16,7 @@ from typing import NamedTuple, TypeAlias
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
@@ -39,7 +40,7 @@ from configdb_sync.core.overrides.rules import (
 )
 from configdb_sync.core.overrides.secrets import is_secret_key
 from configdb_sync.core.overrides.storage import check_rules_exist
-from configdb_sync.core.overrides.tracking.recorders import ChangedNode
+from configdb_sync.core.overrides.tracking.observations import ChangedNode
 from configdb_sync.core.overrides.tracking.states import NodeState
 from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.core.overrides.view import OverrideView
@@ -73,6 +74,7 @@ class ChangeRequest:
         replace_damaged: Start with an empty rule set if the rules document is unreadable or missing.
         blocks: The changes to values and raw overrides, which are stored in the history so that they can be undone.
             ``RawEditor.write`` performs and records these changes.
+        needs_preview: Whether the result must contain the states, value changes, warnings and the complete masker.
     """
 
     action: str
@@ -81,6 +83,7 @@ class ChangeRequest:
     check: Callable[[Change], None] = lambda _: None
     replace_damaged: bool = False
     blocks: tuple[BlockChange, ...] = ()
+    needs_preview: bool = True
 
 
 @dataclass(frozen=True)
@@ -247,12 +250,14 @@ class OverrideEditor(OverrideView):
         node_data = list(self.read_nodes(self.inventory.nodes, request.keys | _list_attempted_keys(current)))
         return not request.edit(self._build_attempt_editor(current, current, node_data)).is_same_version(current)
 
-    def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
-        """Render the current rules for ``nodes``, and return any errors.
+    def render_nodes(
+        self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None = None
+    ) -> tuple[ConfigDBSyncError, ...]:
+        """Render the current rules for nodes that were read with these top-level ``keys``, and return any errors.
 
         Call this method after the values or the raw overrides have changed.
         """
-        return self._render_and_store_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
+        return self._render_and_store_nodes(node_data, rule_set, keys)
 
     def _plan_change(self, request: ChangeRequest, rules_document: Document) -> _PlannedChange:
         """Apply a request to the stored rules in memory, validate the outcome against the nodes, and preview it."""
@@ -295,7 +300,9 @@ class OverrideEditor(OverrideView):
 
         # A requested rule is reported even if it already exists.
         requested_rules = {rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)}
-        result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
+        result = ChangeResult(None, (), (), {}, self.base_masker)
+        if request.needs_preview:
+            result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
         result = replace(
             result,
             change=history_entry,
@@ -406,6 +413,7 @@ class OverrideEditor(OverrideView):
         reported_rules: set[Rule],
         old_and_new_data: Iterable[tuple[NodeData, NodeData]],
         reported_raw: Iterable[RawOverride] = (),
+        masker: Masker | None = None,
     ) -> ChangeResult:
         """Return the effect that ``rule_set`` would have on the nodes, without storing anything (U25).
 
@@ -419,6 +427,7 @@ class OverrideEditor(OverrideView):
             reported_rules, reported_raw: The overrides whose status is included in the result.
             old_and_new_data: For each node, the stored data and the data to render. They differ only if raw documents
                 are being edited. The iterable is consumed once, so it may read the nodes lazily.
+            masker: Replaces the default masker, which has to scan all documents of one node.
 
         Raises:
             ConfigDBSyncError: A data source that would change is not writable. This is not checked in a dry run.
@@ -427,7 +436,7 @@ class OverrideEditor(OverrideView):
         remaining_pairs = iter(old_and_new_data)
         first_pairs = list(islice(remaining_pairs, 1))
         sample_levels = next((old_data.node.levels for old_data, _ in first_pairs), ())
-        value_changes = ValueChanges(self.load_masker(rule_set, sample_levels))
+        value_changes = ValueChanges(masker or self.load_masker(rule_set, sample_levels))
 
         rules = [rule for rule in rule_set.rules if rule in reported_rules]
         raw_overrides = {override.address: override for override in reported_raw}

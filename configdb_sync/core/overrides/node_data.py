@@ -12,7 +12,7 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
-from configdb_sync.configdb.client.model import TaggedDocument
+from configdb_sync.configdb.client.model import VALUES, TaggedDocument
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS, is_derived_key, list_input_keys
 from configdb_sync.core.overrides.ledger import KeyDigest, Ledger
@@ -95,6 +95,7 @@ class NodeData:
             rendering is written on top of them, which saves reading them again.
         stored_ledger: The JSON text and the ETag of the complete ledger, for the same purpose. The parsed document
             would take five times as much memory.
+        level_documents: The documents of each data source, restricted to ``keys``, before they were separated.
     """
 
     node: Node
@@ -110,6 +111,7 @@ class NodeData:
     hiding_blocks: tuple[HidingBlock, ...] = field(default=(), repr=False)
     stored_overrides: Mapping[str, TaggedDocument] = field(default_factory=dict, repr=False, compare=False)
     stored_ledger: tuple[str, str | None] = field(default=("{}", None), repr=False, compare=False)
+    level_documents: Mapping[str, LevelDocuments] = field(default_factory=dict, repr=False, compare=False)
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:
@@ -146,11 +148,15 @@ class NodeData:
         values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
         raw_overrides = []
-        for source, level_documents in documents.items():
+        filtered_documents = {
+            source: [(_filter_keys(first, keys), _filter_keys(second, keys)) for first, second in pairs]
+            for source, pairs in documents.items()
+        }
+        for source, level_documents in filtered_documents.items():
             deepest_levels: dict[str, LevelPath] = {}
             for levels_above_node, (level_values, level_overrides) in enumerate(reversed(level_documents)):
                 levels = node.levels[: len(node.levels) - levels_above_node]
-                for key, block in _filter_keys(level_overrides, keys).items():
+                for key, block in level_overrides.items():
                     if levels_above_node == 0 and ledger.is_rendered(source, key, block):
                         rendered.setdefault(source, {})[key] = block
                     else:
@@ -159,7 +165,7 @@ class NodeData:
                             RawOverride(address, block, deepest_levels.get(key), key in values[source])
                         )
                         deepest_levels.setdefault(key, levels)
-                for key, block in _filter_keys(level_values, keys).items():
+                for key, block in level_values.items():
                     values[source].setdefault(key, block)
                     if not can_render:
                         deepest_levels.setdefault(key, levels)
@@ -181,7 +187,19 @@ class NodeData:
             gaps,
             missing_types,
             hiding_blocks=tuple(_iter_hiding_blocks(hierarchy, gaps, documents)),
+            level_documents=filtered_documents,
         )
+
+    def with_document(self, source: str, depth: int, kind: str, document: Document) -> NodeData:
+        """Return the node's data with other values or overrides (``kind``) at one level. Depth 0 is the environment."""
+        if source not in self.level_documents:
+            return self
+        pairs = list(self.level_documents[source])
+        values, overrides = pairs[depth]
+        pairs[depth] = (document, overrides) if kind == VALUES else (values, document)
+        documents = {**self.level_documents, source: pairs}
+        data = NodeData.from_documents(self.node, self.hierarchy, documents, self.ledger, self.keys)
+        return replace(self, values=data.values, rendered=data.rendered, raw=data.raw, level_documents=documents)
 
     @property
     def visible_raw(self) -> list[RawOverride]:

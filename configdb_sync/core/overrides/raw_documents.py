@@ -10,7 +10,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.model import (
@@ -26,9 +27,10 @@ from configdb_sync.core.inventory.nodes import Node, UnknownNodeError
 from configdb_sync.core.overrides import validation
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.raw_warnings import Warnings, find_edit_warnings
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.rules import BlockChange, Rule
+from configdb_sync.core.overrides.rules import BlockChange, Rule, RuleSet
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.view import OverrideView
@@ -185,24 +187,50 @@ class RawEditor(RawDocuments):
                     written_edits, build_history_only_request(f"{request.action} (incomplete)", request.reason)
                 )
             raise
-        recorded = self.record_and_render(written_edits, request, _collect_top_level_keys(edits, written_edits))
-        return replace(result, change=recorded.change, documents=tuple(written_edits), errors=recorded.errors)
+        recorded = self._record(written_edits, request)
+        keys = _collect_top_level_keys(edits, written_edits)
+        errors: tuple[ConfigDBSyncError, ...] = ()
+        if BOOKKEEPING_DATA_SOURCE in editor.storage.definitions:
+            node_data = editor.read_nodes(self._find_edited_nodes(written_edits), keys)
+            errors = editor.render_nodes(node_data, editor.storage.read_rules(), keys)
+        return replace(result, change=recorded.change, documents=tuple(written_edits), errors=recorded.errors + errors)
 
-    def record_and_render(
-        self, written_edits: Sequence[DocumentEdit], request: ChangeRequest, keys: Collection[str]
-    ) -> ChangeResult:
-        """Record written edits in the history, and render the top-level ``keys`` for the affected nodes.
+    def record_write(
+        self, edit: DocumentEdit, old_rendered: Document, request: ChangeRequest
+    ) -> tuple[Warnings, tuple[ConfigDBSyncError, ...]]:
+        """Complete an edit that the ConfigDB server has stored for another tool, as ``write`` would (U47).
 
-        The result contains the history entry, and the errors for any nodes that could not be rendered.
+        ``old_rendered`` contains the rendered blocks that the document had before the edit. Returns the warnings, and
+        the errors for any nodes that could not be rendered.
         """
+        editor, keys = self.editor, {*edit.before, *edit.after}
+        recorded = self._record([edit], request)
+        new_data = list(editor.read_nodes(self._find_edited_nodes([edit]), keys))
+        rule_set = editor.storage.read_rules()
+        errors = editor.render_nodes(new_data, rule_set, keys)
+
+        source, depth = edit.address.data_source, len(edit.address.levels)
+        old_document = {**old_rendered, **edit.before}
+        old_data = (data.with_document(source, depth, edit.kind, old_document) for data in new_data)
+        # Warnings show no values, so the masker need not know the secrets in the blocks that were not edited.
+        masker = editor.storage.load_masker(editor.base_masker, rule_set).with_secrets_in([edit.before, edit.after])
+        raw_overrides = _iter_raw_overrides(edit, edit.after)
+        result = self._assess(
+            [edit], raw_overrides, rule_set, keys, old_data=old_data, new_data=new_data, masker=masker
+        )
+        return result.warnings, recorded.errors + errors
+
+    def _record(self, written_edits: Sequence[DocumentEdit], request: ChangeRequest) -> ChangeResult:
+        """Apply ``request``, and record written edits in the history and in the status of the nodes' files."""
         result = self._change_rules_and_log_edits(written_edits, request)
-        nodes = self.find_nodes(edit.address.levels for edit in written_edits)
         with log_tracking_errors():
             files = [file for edit in written_edits for file in self._find_outdated_files(edit)]
             if files and self.editor.access is not None:
                 self.editor.access.record_values(files)
-        errors = self.editor.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
-        return replace(result, errors=(*result.errors, *errors))
+        return result
+
+    def _find_edited_nodes(self, edits: Iterable[DocumentEdit]) -> list[Node]:
+        return self.find_nodes(edit.address.levels for edit in edits)
 
     def _find_outdated_files(self, edit: DocumentEdit) -> list[tuple[str, str]]:
         """Return the ``(node ID, data source)`` of the files whose values a stored edit has changed (S8)."""
@@ -251,7 +279,7 @@ class RawEditor(RawDocuments):
 
         Nothing is recorded if the environment has no ``bookkeeping`` data source.
         """
-        if BOOKKEEPING_DATA_SOURCE not in self._definitions:
+        if BOOKKEEPING_DATA_SOURCE not in self.editor.storage.definitions:
             return ChangeResult(None, (), (), {}, self.editor.base_masker)
         blocks = [
             block
@@ -259,7 +287,8 @@ class RawEditor(RawDocuments):
             for block in list_block_changes(document_edit)
             if block.data_source != BOOKKEEPING_DATA_SOURCE
         ]
-        return self.editor.change(replace(request, blocks=(*request.blocks, *blocks)), preview_only=preview_only)
+        request = replace(request, blocks=(*request.blocks, *blocks), needs_preview=False)
+        return self.editor.change(request, preview_only=preview_only)
 
     def _simulate_edits(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideView]:
         """Return the results of the edits without storing them, and a view that sees those results."""
@@ -292,7 +321,7 @@ class RawEditor(RawDocuments):
         change = self._change_rules_and_log_edits(document_edits, request, preview_only=True).change
         rule_set = editor.storage.read_rules()
         keys = _collect_top_level_keys(edits, document_edits)
-        nodes = self.find_nodes(edit.address.levels for edit in edits)
+        nodes = self._find_edited_nodes(document_edits)
         added_rules: set[Rule] = set()
         if change:
             # The request may also change rules, for example during an undo. Those rules can affect additional keys and
@@ -303,34 +332,44 @@ class RawEditor(RawDocuments):
             keys |= {rule.key[0] for rule in changed_rules}
             nodes = self._add_nodes_in_scope(nodes, changed_rules)
 
-        # An edit can restore or remove the values that identify a node, so a node may exist only before or only after
-        # the edit.
-        old_data_by_levels = {data.node.levels: data for data in editor.read_nodes(nodes, keys)}
-        old_and_new_data = (
-            (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_view.read_nodes(nodes, keys)
-        )
-        # A raw override can block any rule on its top-level key, so all of those are previewed.
-        related_rules = {rule for rule in rule_set.rules if rule.key[0] in keys}
-        result = editor.preview(rule_set, related_rules, old_and_new_data, _iter_raw_overrides(edits, document_edits))
-        statuses = tuple(status for status in result.statuses if _is_reported(status, added_rules))
-
-        notes = []
-        if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
-            notes.append(
-                "The next sync overwrites this edit with the values from the node's file."
-                " For a lasting change, use `configdb-sync override set KEY=VALUE --node NODE`."
-            )
+        raw_overrides = [
+            override
+            for edit, document_edit in zip(edits, document_edits, strict=True)
+            for override in _iter_raw_overrides(document_edit, _collect_top_level_keys([edit], [document_edit]))
+        ]
+        old_data, new_data = editor.read_nodes(nodes, keys), list(simulated_view.read_nodes(nodes, keys))
+        result = self._assess(document_edits, raw_overrides, rule_set, keys, old_data=old_data, new_data=new_data)
         return RawResult(
             change,
-            statuses,
+            tuple(status for status in result.statuses if _is_reported(status, added_rules)),
             result.value_changes,
             result.warnings,
             result.masker,
             covered=result.covered,
             node_ids=frozenset(node.id for node in nodes),
             documents=tuple(document_edits),
-            notes=tuple(notes),
         )
+
+    def _assess(
+        self,
+        edits: Sequence[DocumentEdit],
+        raw_overrides: Iterable[RawOverride],
+        rule_set: RuleSet,
+        keys: Collection[str],
+        *,
+        old_data: Iterable[NodeData],
+        new_data: Sequence[NodeData],
+        masker: Masker | None = None,
+    ) -> ChangeResult:
+        """Return the effect of edits on the nodes. All warnings of the commands and the ConfigDB API originate here."""
+        # An edit can restore or remove the values that identify a node, so a node may exist only before or only after
+        # the edit.
+        old_data_by_levels = {data.node.levels: data for data in old_data}
+        old_and_new_data = ((old_data_by_levels.get(data.node.levels, data), data) for data in new_data)
+        # A raw override can block any rule on its top-level key, so all of those are previewed.
+        related_rules = {rule for rule in rule_set.rules if rule.key[0] in keys}
+        result = self.editor.preview(rule_set, related_rules, old_and_new_data, raw_overrides, masker)
+        return replace(result, warnings=find_edit_warnings(edits, new_data, result))
 
     def _add_nodes_in_scope(self, nodes: Iterable[Node], rules: Iterable[Rule]) -> list[Node]:
         """Return ``nodes`` plus the nodes that ``rules`` apply to, in inventory order."""
@@ -341,14 +380,11 @@ class RawEditor(RawDocuments):
         return [node for node in all_nodes if node in selected_nodes]
 
 
-def _iter_raw_overrides(edits: Sequence[RawEdit], document_edits: Sequence[DocumentEdit]) -> Iterator[RawOverride]:
-    """Yield the raw overrides that the edits specify or change, excluding removed overrides."""
-    for edit, document in zip(edits, document_edits, strict=True):
-        if edit.kind != OVERRIDES:
-            continue
-        for key in sorted(_collect_top_level_keys([edit], [document])):
-            if key in document.after:
-                yield RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
+def _iter_raw_overrides(edit: DocumentEdit, keys: Iterable[str]) -> Iterator[RawOverride]:
+    """Yield the raw overrides of these top-level keys that exist after an edit."""
+    for key in sorted(keys) if edit.kind == OVERRIDES else ():
+        if key in edit.after:
+            yield RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), edit.after[key])
 
 
 def _is_reported(status: OverrideStatus, added_rules: Collection[Rule]) -> bool:

@@ -115,12 +115,6 @@ def set_keys(
         if source is None:
             source = _find_common_source(documents, node_data, key)
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
-        if kind == OVERRIDES and len(key) > 1:
-            notes.append(
-                f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen: it is"
-                " copied into the raw override, and no longer follows changes in Fuel. Values from rules are not"
-                " copied. To change only the nested key, use `configdb-sync override set KEY=VALUE --node NODE`."
-            )
         for levels in level_paths:
             address = documents.locate(levels, source)
             replaced_values = _find_values_to_replace(documents, node_data, levels, source, key, new_key=new_key)

@@ -74,6 +74,11 @@ class WarningKind(StrEnum):
     ROLE_MISMATCH = "role-mismatch"
     INTERPOLATED = "interpolated"
     LITERAL_KEY = "literal-key"
+    DROPPED = "dropped"
+    FROZEN = "frozen"
+    OVERWRITTEN = "overwritten"
+    NO_EFFECT = "no-effect"
+    PLACEHOLDER = "placeholder"
     LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
 
 

@@ -17,8 +17,8 @@ HeaderLines = tuple[tuple[str, str], ...]
 METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The media type of metrics in Prometheus's text format."""
 WARNING_HEADER = "X-Configdb-Warning"
-_MAX_WARNINGS = 3
-"""The maximum number of warnings in a response, because by default nginx rejects more than 4 KB of headers."""
+_MAX_WARNING_BYTES = 3400
+"""The space for a response's warning headers, because by default nginx rejects more than 4 KB of headers."""
 
 log = logging.getLogger(__name__)
 
@@ -64,9 +64,15 @@ def report_warnings(response: Response, environment_id: int | None, warnings: Se
     Headers are used because a 204 response has no body. If the warnings already name their environments, pass None
     as ``environment_id``.
     """
-    lines = [shorten_message(warning) for warning in warnings[:_MAX_WARNINGS]]
-    if len(warnings) > len(lines):
-        lines.append(f"and {len(warnings) - len(lines)} more")
+    lines: list[str] = []
+    used_bytes = 0
+    for warning in warnings:
+        line = shorten_message(warning)
+        used_bytes += len(f"{WARNING_HEADER}: {line}\r\n")
+        if used_bytes > _MAX_WARNING_BYTES:
+            lines.append(f"and {len(warnings) - len(lines)} more")
+            break
+        lines.append(line)
     for line in lines:
         log.warning("%s%s", "" if environment_id is None else f"environment {environment_id}: ", line)
         response.headers.add(WARNING_HEADER, line.encode("ascii", "replace").decode("ascii"))

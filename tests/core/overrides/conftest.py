@@ -9,13 +9,18 @@ import sqlite3
 import uuid
 from collections.abc import Iterator
 from contextlib import closing
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from configdb_sync.api.wiring.server_hooks import SessionHooks
+from configdb_sync.configdb.server.app import create_app
 from tests.peers import tuning_box
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
+from tests.support.configdb_server import Api
 
 
 @pytest.fixture(params=["sqlite", "postgresql", "tuning-box"])
@@ -63,3 +68,12 @@ def cloud(empty_cloud: Cloud) -> Cloud:
     empty_cloud.add_node(2, "compute")
     empty_cloud.sync()
     return empty_cloud
+
+
+@pytest.fixture
+def served_api(empty_cloud: Cloud) -> Iterator[Api]:
+    """The cloud's ConfigDB server as other tools see it. It does not wait for locks."""
+    session = empty_cloud.env.session
+    session = replace(session, settings=replace(session.settings, wait=0))
+    with closing(create_app(session.configdb_database_url)) as application:
+        yield Api(application.with_hooks(partial(SessionHooks, session)))

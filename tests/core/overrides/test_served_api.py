@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import closing
-from dataclasses import replace
 from functools import partial
 
 import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor
-from configdb_sync.api.wiring.server_hooks import SessionHooks
-from configdb_sync.configdb.server.app import create_app
 from configdb_sync.core.history.entries import ChangeEntry
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.storage import OverrideStorage
@@ -23,12 +18,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite", "po
 
 
 @pytest.fixture
-def api(empty_cloud: Cloud) -> Iterator[Api]:
-    """The cloud's server, which does not wait for locks."""
-    session = empty_cloud.env.session
-    session = replace(session, settings=replace(session.settings, wait=0))
-    with closing(create_app(session.configdb_database_url)) as application:
-        yield Api(application.with_hooks(partial(SessionHooks, session)))
+def api(served_api: Api) -> Api:
+    return served_api
 
 
 def build_url(node: object = None, suffix: str = "overrides") -> str:
@@ -162,6 +153,6 @@ def test_every_kind_of_write_warns_about_a_literal_key(
     for method, url, body, is_warned in writes:
         response = api(method, url, body)
         assert response.status_code == 204
-        assert ("nova_config" in response.headers.get("X-Configdb-Warning", "")) == is_warned
+        assert ("nova_config" in str(response.headers.getlist("X-Configdb-Warning"))) == is_warned
     assert cloud.read_overrides(None) == {key: True}
     assert "nova_config" in caplog.text
