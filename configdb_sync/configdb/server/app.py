@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -39,7 +40,7 @@ from configdb_sync.configdb.server.routes import OPEN_PATHS, match_route, remove
 from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.configdb.server.synced_environments import SyncHooks, call_handler
 from configdb_sync.errors import DamagedStateError, StateError, is_handling_full_disk
-from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.policy.rules import ConfigDBRule, build_default_rules
 from configdb_sync.infrastructure.store.damage import build_damage_error
 from configdb_sync.infrastructure.store.database import Database, close_all_databases
 from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
@@ -71,6 +72,8 @@ STATUS_CODES: dict[type[RequestError], int] = {
     InvalidDataError: 422,
     RetryLaterError: 503,
 }
+_DRY_RUN_PARAMETER = re.compile(r"dry[-_ ]?run|no[-_]?op([-_]?run)?|check[-_]?mode", re.IGNORECASE)
+"""The names that OpenStack, Kubernetes, Fuel, Puppet and Ansible use for a dry run."""
 
 
 @dataclass(frozen=True)
@@ -131,6 +134,8 @@ class ConfigDBApplication:
         )
         if self.policy is not None:
             request = authorize(self.policy, caller, request, route, arguments)
+        if route.rule in {ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE}:
+            _reject_dry_run(http_request)
         if self.hooks is not None:
             return call_handler(self.hooks, request, route, arguments)
         return route.handler(request, **arguments)
@@ -141,6 +146,17 @@ class ConfigDBApplication:
         caller = self.access.authenticate(request.environ)
         request.environ["REMOTE_USER"] = caller.name  # for the web server
         return caller
+
+
+def _reject_dry_run(request: Request) -> None:
+    """Raise ``HTTPError`` 400 if a write asks for a dry run. Other unknown parameters are ignored, as in tuning-box."""
+    for name, value in request.args.items():
+        if _DRY_RUN_PARAMETER.fullmatch(name) and value.lower() not in {"false", "0"}:
+            raise http_error(
+                400,
+                f"the parameter {name!r} is not supported, and nothing was changed; to preview a change, use"
+                " PUT /environments/ID/rules/NAME?dry_run=true on the admin endpoint",
+            )
 
 
 def _log_and_convert_error(error: Exception) -> HTTPError:
