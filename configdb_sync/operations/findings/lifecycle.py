@@ -45,7 +45,7 @@ from configdb_sync.operations.findings.model import (
     Finding,
     FindingKind,
 )
-from configdb_sync.operations.findings.overrides import OverrideFindings, collect_blocked_findings
+from configdb_sync.operations.findings.overrides import OverrideFindings, collect_blocked_findings, find_stale_values
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
 if TYPE_CHECKING:
@@ -92,7 +92,10 @@ def record_sync(run: Run, report: Report) -> None:
     if synced_ids:
         record_existence(store, environment_id)
     unsafe_digest = None if options.is_narrowed else report.unsafe_digest
+    # The other stale values are normal between the stages of a deployment, so only the watcher reports them.
+    stale_values = find_stale_values(environment_id, (node.plan for node in nodes.values()))
     findings = [
+        *(finding for finding in stale_values if finding.kind is FindingKind.VALUE_HELD_BACK),
         *find_undecided(environment_id, (node.plan for node in nodes.values()), unsafe_digest),
         *find_uploaded_edits(environment_id, nodes.values()),
     ]
@@ -112,6 +115,8 @@ def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -
     is_file_synced = finding.data_source in node.plan.examined_sources and not has_failed
     if finding.kind in {FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}:
         return is_file_synced or not node.failures
+    if finding.kind is FindingKind.VALUE_HELD_BACK:
+        return bool(node.plan.examined_sources) and not has_failed
     if finding.kind is FindingKind.UNKNOWN_ORIGIN:
         # A file that is no longer a data source is never synced, but it may have been deleted or rewritten.
         return is_file_synced or (not node.problems and options.stage is not Stage.PRE)

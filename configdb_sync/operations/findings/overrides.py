@@ -6,7 +6,7 @@ This module performs no I/O.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
@@ -84,7 +84,7 @@ class OverrideFindings:
         return [
             *self._find_ineffective_overrides(),
             *self._find_orphans(),
-            *self._find_stale_values(),
+            *find_stale_values(self.plan.environment, self.plan.nodes),
             *self._find_blocked_changes(),
         ]
 
@@ -180,13 +180,14 @@ class OverrideFindings:
         )
         return collect_blocked_findings(self.plan.environment, BlockedChanges(values=values, unstoppable=unstoppable))
 
-    def _find_stale_values(self) -> Iterator[Finding]:
-        """Yield a finding for each outdated value on a node, such as an old value that an override preserves."""
-        for node in self.plan.nodes:
-            for warning in node.warnings:
-                if kind := _PER_NODE_KINDS.get(warning.kind):
-                    source, key = warning.data_source, format_key(warning.key) or None
-                    yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
+
+def find_stale_values(environment_id: int, nodes: Iterable[NodePlan]) -> Iterator[Finding]:
+    """Yield a finding for each outdated value on a node, such as an old value that an override preserves."""
+    for node in nodes:
+        for warning in node.warnings:
+            if kind := _PER_NODE_KINDS.get(warning.kind):
+                source, key = warning.data_source, format_key(warning.key) or None
+                yield Finding(environment_id, kind, warning.message, node.node, source, key=key)
 
 
 def collect_blocked_findings(environment_id: int, blocked: BlockedChanges) -> list[Finding]:

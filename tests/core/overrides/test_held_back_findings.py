@@ -1,0 +1,49 @@
+"""U47: a sync reports a value that a raw override holds back, without waiting for the watcher."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+
+from configdb_sync.operations.findings.store import FindingStore
+from tests.support.cloud import Cloud
+from tests.support.statuses import assert_all_views_agree
+
+pytestmark = pytest.mark.parametrize("server", ["sqlite"])
+
+HELD_BACK = [("value-held-back", "2", "nova.db_password")]
+
+
+def list_findings(cloud: Cloud) -> list[tuple[str, str | None, str | None]]:
+    with closing(cloud.env.session.open_database()) as database:
+        findings = FindingStore(database, cloud.clock).list_open(cloud.environment_id)
+    return [(finding.kind.value, finding.node, finding.key) for finding in findings if finding.key]
+
+
+def hold_back_password(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
+    cloud.rewrite(2, nova={"db_password": "new", "port": 1})
+
+
+def test_sync_opens_and_resolves_the_finding(cloud: Cloud) -> None:
+    hold_back_password(cloud)
+    cloud.sync()
+    assert list_findings(cloud) == HELD_BACK
+    cloud.put_overrides(2, "astute", {})
+    cloud.sync()
+    assert list_findings(cloud) == []
+
+
+@pytest.mark.slow
+def test_finding_stays_open_until_the_node_is_examined_and_fixed(cloud: Cloud) -> None:
+    hold_back_password(cloud)
+    for stage in ("pre", "main", "post", None, None, None):
+        assert cloud.cli("sync", *(("--stage", stage) if stage else ())).code == 0
+        assert list_findings(cloud) == HELD_BACK
+    assert "hide values that Fuel has changed" in assert_all_views_agree(cloud.env.session, 5)["astute"][1]
+    cloud.put_overrides(2, "astute", {})
+    cloud.sync(node="1")
+    cloud.path(2).write_text("- broken\n")
+    cloud.cli("sync")
+    assert list_findings(cloud) == HELD_BACK
