@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from pathlib import Path
@@ -13,7 +13,8 @@ import msgspec
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.errors import BusyError, SettingsError
+from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError
+from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import publish_all_statuses
@@ -286,7 +287,16 @@ class Tenants:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
 
     def _update_statuses(self, registry: Registry) -> None:
-        publish_all_statuses(StatusHistory(registry.database, self._session.clock))
+        # Imported lazily, because the other tenant commands do not need the override code.
+        from configdb_sync.api.wiring.outside_changes import track_outside_changes
+
+        history = StatusHistory(registry.database, self._session.clock)
+        if environment_ids := history.runs.list_environments():
+            # The stored status must be available without ConfigDB.
+            with suppress(ConfigDBSyncError), self._session.open_client(policy=NO_RETRIES) as client:
+                for environment_id in environment_ids:
+                    track_outside_changes(self._session, history, client, environment_id)
+        publish_all_statuses(history)
 
     def _build_change_info(self) -> ChangeInfo:
         return build_change_info(self._session.clock, self._session.author, _ORIGIN)

@@ -12,6 +12,7 @@ from configdb_sync.api.admin.serve import ServiceOptions, read_public_credential
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.status import decide_statuses
 from configdb_sync.api.wiring.embedded import EMBEDDED
+from configdb_sync.api.wiring.outside_changes import track_outside_changes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.session import RetryPolicy
@@ -132,8 +133,9 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
         if options.drivers == "none":
             return None
         names = [name.strip() for name in options.drivers.split(",")]
-        decide = partial(decide_statuses, session, StatusHistory(registry.database, session.clock))
-        drivers = load_drivers(names, DriverServices(registry.database, client, session.clock, decide))
+        history = StatusHistory(registry.database, session.clock)
+        decide, track = partial(decide_statuses, session, history), partial(track_outside_changes, session, history)
+        drivers = load_drivers(names, DriverServices(registry.database, client, session.clock, decide, track))
         return DriverChain(registry, drivers, session.clock, options.max_age, on_failure)
 
     def create_status_page(registry: Registry) -> StatusPage:

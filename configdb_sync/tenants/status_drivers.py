@@ -79,12 +79,15 @@ class DriverServices:
     """The database, ConfigDB client and clock that are passed to a driver's constructor.
 
     ``decide_statuses`` is for the ``sync`` driver. It maps an environment ID to the statuses by data source name.
+    ``track_outside_changes`` is for the ``configdb`` driver. It stores an environment's new status if another machine
+    has changed its overrides.
     """
 
     database: Database
     get_client: Callable[[], ConfigDBClient]
     clock: Clock
     decide_statuses: Callable[[int], Mapping[str, StatusUpdate]] = lambda _environment_id: {}
+    track_outside_changes: Callable[[ConfigDBClient, int], None] = lambda _client, _environment_id: None
 
 
 class StatusDriver:
@@ -168,7 +171,11 @@ class SyncDriver(StatusDriver):
 
 
 class ConfigDBDriver(StatusDriver):
-    """Checks that ConfigDB is available and still contains each data source's resource definition."""
+    """Checks that ConfigDB is available and still contains each data source's resource definition.
+
+    The driver also notices the overrides that other machines have changed, because the ``sync`` driver must work
+    without ConfigDB (S8).
+    """
 
     local = False
 
@@ -178,6 +185,11 @@ class ConfigDBDriver(StatusDriver):
         self._definition_ids: TTLCache[int, frozenset[int]] = TTLCache(
             _MAX_CACHED_ENVIRONMENTS, _DEFINITION_CACHE_SECONDS, timer=services.clock.monotonic
         )
+        self._poll = threading.local()
+
+    def begin(self) -> None:
+        """Look for outside changes again, once for each environment."""
+        self._poll.checked_ids = set()
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
         """Report ERROR if the definition is missing. Raises ``ConfigDBError`` if ConfigDB is unavailable."""
@@ -185,6 +197,9 @@ class ConfigDBDriver(StatusDriver):
         assert environment is not None
         if context.definition is None:
             return context
+        if environment not in self._poll.checked_ids:
+            self._poll.checked_ids.add(environment)
+            self.services.track_outside_changes(self.services.get_client(), environment)
         with self._lock:
             definition_ids = self._definition_ids.get(environment, frozenset())
         # On a cache miss, query ConfigDB again, because the definition may have been created recently.

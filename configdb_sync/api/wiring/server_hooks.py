@@ -112,11 +112,14 @@ class SessionHooks:
     @contextmanager
     def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawEditor]:
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
-        author = ChangeAuthor(run=authorship.run or generate_run_id(), author=authorship.author)
-        with self._open_client(author) as client:
-            session = replace(self.session, settings=settings, author=authorship.author, shared_client=client)
-            with open_editor(session, environment_id) as editor:
-                yield RawEditor(editor)
+        session = replace(
+            self.session, settings=settings, run_id=authorship.run or generate_run_id(), author=authorship.author
+        )
+        with (
+            self._open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client,
+            open_editor(replace(session, shared_client=client), environment_id) as editor,
+        ):
+            yield RawEditor(editor)
 
     def _open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
         return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)

@@ -91,6 +91,8 @@ class ConfigDBRequest:
     """The IDs of the environments that the caller may see in list responses, or None if there is no restriction."""
     snapshot: Connection | None = None
     """An open connection for ``query`` to reuse. If None, each query opens a new database snapshot."""
+    default_run: str | None = None
+    """The run ID to record if the client sends none."""
 
     @property
     def environ(self) -> Environ:
@@ -175,7 +177,7 @@ class ConfigDBRequest:
         """Return the history metadata for this request. Raises ``HTTPError`` 400 for a malformed header."""
         return Authorship(
             self.author,
-            decode_header(self.http.headers, RUN_HEADER),
+            decode_header(self.http.headers, RUN_HEADER) or self.default_run,
             decode_header(self.http.headers, COMMENT_HEADER, _MAX_COMMENT_LENGTH),
             to_microseconds(self.clock()),
         )

@@ -14,6 +14,7 @@ from typing import Any, Protocol
 import sqlalchemy as sa
 from werkzeug.wrappers import Response
 
+from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.server import schema
@@ -115,6 +116,8 @@ def _call_with_resolved_levels(
     if is_write:
         location = request.query(lambda connection: locate_document(connection, environment_id, path))
         if not request.query(lambda connection: is_bookkeeping_document(connection, location)):
+            # The shared run ID shows that the write and its rendering are one change, which has updated the status.
+            request = replace(request, default_run=generate_run_id())
             with hooks.track_write(location, path.kind, request.read_authorship()) as warnings:
                 response = route.handler(request, **arguments)
             report_warnings(response, environment_id, warnings)
