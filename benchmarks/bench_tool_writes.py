@@ -1,4 +1,4 @@
-"""Another tool's PUT of a node's overrides on 200 synced nodes, relative to tuning-box 0.1.0.
+"""Another tool's PUT of a node's overrides on 200 synced nodes of 400 KB, relative to tuning-box 0.1.0.
 
 The servers are set up as in ``bench_server``. Only our server locks the environment, adds a history entry, computes the
 warnings, renders the rules and updates the status. Its state database is SQLite.
@@ -7,6 +7,7 @@ warnings, renders the rules and updates the status. Its state database is SQLite
 from __future__ import annotations
 
 import json
+import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -18,10 +19,12 @@ from benchmarks.load import COUNTER, Workload
 from benchmarks.measurement import Measurement, main, require
 from benchmarks.processes import CLI, measure_command
 from benchmarks.servers import run_configdb, run_tuning_box
-from benchmarks.trees import ENVIRONMENT_ID, write_environment
+from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
 from tests.peers import postgresql, tuning_box
 
 BODY = json.dumps({"deployment_mode": COUNTER}).encode()
+HIERA_CONFIG = Path(__file__).parents[1] / "examples/small-cloud/node-2/etc/hiera.yaml"
+"""Every deployed node has this file. Without it, the server has to look up the node's name for each request."""
 
 
 def measure(full: bool) -> Iterator[Measurement]:
@@ -33,7 +36,9 @@ def measure(full: bool) -> Iterator[Measurement]:
         cluster = stack.enter_context(postgresql.run_cluster(durable=True))
         trees, state = directory / "trees", directory / "state"
         options = ("--configdb-database", cluster.create("configdb"))
-        write_environment(trees, node_count, ENVIRONMENT_ID)
+        write_environment(trees, node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
+        for node_directory in trees.iterdir():
+            shutil.copy(HIERA_CONFIG, node_directory / "etc")
         measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, "--state", state, *options)
         server = stack.enter_context(run_configdb(state, *options, "--workers", "2"))
         node_ids = range(1, node_count + 1)

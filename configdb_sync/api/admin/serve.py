@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -191,7 +191,7 @@ def _build_server_settings(
 
     @functools.cache
     def open_state_database() -> Database:
-        return open_store(session.database_url, connections=1)
+        return open_store(session.database_url, connections=options.transport.threads)
 
     def create_hooks(application: app.ConfigDBApplication) -> SessionHooks:
         # SQLite needs free space to open a database that no process has open. Keep the state database open, so that
@@ -199,7 +199,7 @@ def _build_server_settings(
         with suppress(ConfigDBSyncError):
             if has_database(parse_database_url(session.database_url, "the state database"), "the state database"):
                 open_state_database()
-        return SessionHooks(session, application)
+        return SessionHooks(replace(session, get_shared_database=open_state_database), application)
 
     create_policy()  # Reports an invalid policy before the fork.
     return app.ServerSettings(

@@ -15,6 +15,7 @@ from typing import TypeVar
 from configdb_sync.api.wiring.deleted_environments import check_removed_nodes
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import open_tracker, track_changes
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -61,7 +62,7 @@ def open_editor(
         check_removed_nodes(session, environment_id)
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
-        check_writable = None if dry_run else stack.enter_context(lock_for_writing(session, environment_id))
+        check_writable = None if dry_run else stack.enter_context(_lock_and_update_status(session, environment_id))
         # List the data sources and nodes under the lock, because the previous lock holder may have added to them.
         storage = OverrideStorage.open(client, environment_id)
         create_editor = partial(
@@ -72,6 +73,18 @@ def open_editor(
             has_nailgun=session.settings.nailgun is not None,
         )
         yield _build(create_editor, session, storage)
+
+
+@contextmanager
+def _lock_and_update_status(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
+    """Like ``lock_for_writing``, but store the status afterward. The next writer need not wait for that."""
+    with (
+        closing(session.open_database()),  # Both steps share these connections.
+        ExitStack() as after_unlocking,
+        lock_for_writing(session, environment_id) as check_writable,
+    ):
+        after_unlocking.callback(update_status, session, environment_id)
+        yield check_writable
 
 
 def build_view(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideView:
@@ -118,12 +131,12 @@ def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable
     deletion.
     """
     # Imported lazily, so that read-only commands do not have to load the tenant code.
+    from configdb_sync.tenants.registry import Registry
     from configdb_sync.tenants.task import TaskOwners
 
     settings = session.settings
     with (
         closing(session.open_database()) as database,
-        closing(session.open_registry()) as registry,
         lock_environment(
             database,
             session.state.path,
@@ -134,7 +147,7 @@ def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable
             clock=session.clock,
         ) as lease,
     ):
-        owners = TaskOwners(registry, session.clock, session.author)
+        owners = TaskOwners(Registry(database), session.clock, session.author)
         tenant = owners.get_home_tenant(environment_id, None, settings.tenant)
 
         def check_writable(data_source: str) -> None:

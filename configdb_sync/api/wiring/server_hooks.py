@@ -15,7 +15,7 @@ from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import open_client
-from configdb_sync.configdb.client.model import ChangeAuthor, DocumentEdit
+from configdb_sync.configdb.client.model import ChangeAuthor, DocumentAddress, DocumentEdit
 from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
 from configdb_sync.configdb.server.messages import Authorship
@@ -23,6 +23,7 @@ from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
 from configdb_sync.core.overrides.raw_documents import RawEditor, build_history_only_request
 from configdb_sync.core.overrides.raw_warnings import format_warnings
 from configdb_sync.core.overrides.validation import check_reason
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.http.transport import InProcessTransport, WSGIApplication
@@ -74,11 +75,7 @@ class SessionHooks:
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
             editor = documents.editor
-            names_by_id = {definition_id: name for name, definition_id in editor.storage.definitions.items()}
-            # Find the node by its innermost level. The server ignores the values of outer levels, so their values in
-            # the URL may differ from the node's.
-            node_paths = (node.levels for node in editor.inventory.nodes if node.levels[-1] == location.last_level)
-            address = documents.locate(next(node_paths, location.levels), names_by_id[location.definition_id])
+            address = _build_address(editor, location)
             # Run these checks first, so that a write is rejected if it could not be recorded in the history.
             check_reason(authorship.comment)
             editor.check_writable(address.data_source)
@@ -123,6 +120,19 @@ class SessionHooks:
 
     def _open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
         return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)
+
+
+def _build_address(view: OverrideView, location: DocumentLocation) -> DocumentAddress:
+    """Return the address of a document whose location the server has already validated."""
+    names_by_id = {definition_id: name for name, definition_id in view.storage.definitions.items()}
+    # Find the node by its innermost level. The server ignores the values of outer levels, so their values in the URL
+    # may differ from the node's.
+    node_paths = (node.levels for node in view.inventory.nodes if node.levels[-1] == location.last_level)
+    levels, definition_id = next(node_paths, location.levels), location.definition_id
+    is_innermost = len(levels) == len(view.inventory.addresses.levels)
+    return DocumentAddress(
+        location.environment_id, levels, names_by_id[definition_id], definition_id, innermost=is_innermost
+    )
 
 
 @contextmanager

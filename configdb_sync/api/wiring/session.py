@@ -80,6 +80,7 @@ class Session:
         environment_id: The environment whose plugin settings are included in ``settings``, if any.
         load_settings: A function that loads the settings for another environment.
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
+        get_shared_database: Returns the state database that a service keeps open, to use instead of new connections.
         show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
             stored.
         nailgun_timeout: A ``threading.Event`` that is shared by all Nailgun clients during a stage. After one request
@@ -94,6 +95,7 @@ class Session:
     environment_id: int | None = None
     load_settings: Callable[..., Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
+    get_shared_database: Callable[[], Database] | None = field(default=None, repr=False)
     show_secrets: bool = False
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
     _databases: MutableMapping[Hashable, Database] = field(
@@ -193,6 +195,8 @@ class Session:
         The steps of a command open it many times. If an outer step in this thread has it open, they share its
         connections.
         """
+        if self.get_shared_database is not None:
+            return self.get_shared_database().share()
         # A child process must not use the connections that it has inherited.
         key = (os.getpid(), threading.get_ident(), self.database_url)
         database = self._databases.get(key)

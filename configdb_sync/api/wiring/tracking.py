@@ -73,7 +73,7 @@ def find_running_deployment(session: Session, environment_id: int) -> int | None
 def track_changes(
     session: Session, storage: OverrideStorage, check_writable: Callable[[str], None]
 ) -> Iterator[WriteAccess]:
-    """Yield a ``WriteAccess`` object that keeps the stored status up to date while overrides are edited.
+    """Yield a ``WriteAccess`` object that keeps the key states up to date while overrides are edited.
 
     Each override change immediately updates the stored numbers of pending, synced and deployed keys. The findings about
     blocked changes are updated too. The caller must hold the environment lock.
@@ -89,12 +89,8 @@ def track_changes(
 
     with open_tracker(session, storage.environment_id) as tracker:
         changes = ChangeTracker(tracker)
-        try:
-            with changes.keep_counts_valid(storage.client, session.run_id):
-                yield WriteAccess(check_writable, changes.record, record_blocked, record_values)
-        finally:
-            with OptionalSteps().attempt(Step.STATUS):
-                store_status(session, tracker.database, storage.environment_id)
+        with changes.keep_counts_valid(storage.client, session.run_id):
+            yield WriteAccess(check_writable, changes.record, record_blocked, record_values)
 
 
 def track_replaced_files(session: Session, environment_id: int, files: Collection[tuple[str | None, str]]) -> None:

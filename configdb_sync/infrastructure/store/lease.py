@@ -36,7 +36,9 @@ CONFIRM_SECONDS = 5.0
 """The number of seconds for which a renewal excludes other holders, whatever the wall clock shows."""
 RENEW_INTERVAL_SECONDS = 2.0
 _LEASE_POLL_SECONDS = 1.0
-_LOCK_POLL_SECONDS = 0.2
+_LOCK_POLL_SECONDS = 0.005
+"""An API write holds the lock for a few dozen milliseconds, so a longer pause would leave it unused between writes."""
+_ROLLOUT_LOCK_WAIT_SECONDS = 0.2
 _SELECT_LEASES = sa.select(LEASES)
 _LOCK_HINT = "choose another state directory with --state DIR"
 _MAX_LOCK_FILE_BYTES = 4096
@@ -248,7 +250,7 @@ def lock_rollout(
         try:
             # Wait briefly, because `is_rollout_locked` also acquires the file lock for a moment.
             descriptor = stack.enter_context(
-                acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout")
+                acquire_file_lock(directory, environment_id, _ROLLOUT_LOCK_WAIT_SECONDS, clock, prefix="rollout")
             )
             lease = Lease(database, _format_rollout_lease_name(environment_id), holder, host, clock)
             _record_holder(descriptor, lease)
@@ -271,7 +273,9 @@ def is_rollout_locked(database: Database, directory: Path, environment_id: int, 
     """
     try:
         # Wait briefly, because a concurrent call of this function may hold the file lock for a moment.
-        with acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout") as descriptor:
+        with acquire_file_lock(
+            directory, environment_id, _ROLLOUT_LOCK_WAIT_SECONDS, clock, prefix="rollout"
+        ) as descriptor:
             finished_holders = _read_holders(descriptor)
     except BusyError:
         return True

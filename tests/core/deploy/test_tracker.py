@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
-from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
+from configdb_sync.core.overrides.tracking.observations import ChangedNode, KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyCheck
 from tests.core.deploy.memory_cloud import MemoryCloud
@@ -116,6 +116,8 @@ def test_no_number_of_deployed_keys_is_given_after_a_missed_refresh(cloud: Memor
 def test_deployed_key_is_counted_as_pending_once_its_override_changes(cloud: MemoryCloud) -> None:
     cloud.engine.deploy_changes(force=True)
     cloud.refresh()
-    cloud.tracker.record_pending({"1": frozenset({(("workers",), "astute")})}, None)
+    pending = frozenset({(("workers",), "astute")})
+    node = ChangedNode(pending, frozenset(), is_tracked=True, expiries=frozenset(), is_missing=False)
+    cloud.tracker.record_change({"1": node}, None)
     progress = cloud.tracker.summarize().progress
     assert (progress.pending, progress.deployed) == (1, 0)

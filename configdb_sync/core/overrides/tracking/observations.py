@@ -1,4 +1,4 @@
-"""Describe the overridden keys in a node's files before and after a sync (U34).
+"""Describe the overridden keys in a node's files before and after a sync, or after an override change (U34).
 
 A sync passes these *observations* to the deployment tracker. They cover both current and removed overrides, and contain
 only digests, never values.
@@ -20,7 +20,17 @@ from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
-from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, ExpiryForecast, InputDigest, KeyCheck
+from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
+from configdb_sync.core.overrides.tracking.pending import forecast_expiries, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.states import (
+    NO_OVERRIDE,
+    NOT_WRITTEN,
+    ExpiryForecast,
+    InputDigest,
+    KeyCheck,
+    KeySources,
+    NodeKeys,
+)
 
 
 class KeyObservation(NamedTuple):
@@ -83,6 +93,40 @@ class KeyTracker(Protocol):
 
     def mark_untracked(self, node_ids: Collection[str], /) -> None:
         """Record that a sync wrote files on these nodes, but could not track their keys (U44)."""
+
+
+class ChangedNode(NamedTuple):
+    """The state of a node's keys after an override change.
+
+    Attributes:
+        pending: The keys that need a sync, with their data sources.
+        inputs: The digests that are used to find equivalent nodes.
+        is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
+            If it has not, the stored key states must be recomputed.
+        expiries: The result of ``pending.forecast_expiries``.
+        is_missing: Whether the last full sync did not find the node.
+    """
+
+    pending: KeySources
+    inputs: frozenset[InputDigest]
+    is_tracked: bool
+    expiries: frozenset[ExpiryForecast]
+    is_missing: bool
+
+    @classmethod
+    def build(cls, rendering: Rendering, tracked: NodeKeys, *, is_missing: bool) -> ChangedNode:
+        """Describe a node, given its stored rendering and its tracked keys."""
+        pending, top_level_keys = list_pending_keys(rendering), rendering.data.keys
+        synced = {
+            (entry.key, entry.digest)
+            for entry in tracked
+            if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
+        }
+        is_tracked = is_missing or all(key in pending for key, _ in synced ^ rendering.digests.items())
+        inputs = digest_inputs(rendering, (entry.key for entry in tracked))
+        return cls(
+            locate_pending_keys(rendering, pending), inputs, is_tracked, forecast_expiries(rendering), is_missing
+        )
 
 
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:

@@ -10,24 +10,17 @@ import logging
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
-from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
-from configdb_sync.core.overrides.tracking.observations import NodeObservation
-from configdb_sync.core.overrides.tracking.pending import forecast_expiries, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
-    ExpiryForecast,
-    InputDigest,
     KeyCheck,
-    KeySources,
-    NodeKeys,
     TrackedNode,
 )
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -43,40 +36,6 @@ _LOG = logging.getLogger(__name__)
 def log_tracking_errors() -> AbstractContextManager[None]:
     """Log any error instead of raising it. This is for commands; a sync also stores its failures as a finding."""
     return OptionalSteps().attempt(Step.TRACKING)
-
-
-class ChangedNode(NamedTuple):
-    """The state of a node's keys after an override change.
-
-    Attributes:
-        pending: The keys that need a sync, with their data sources.
-        inputs: The digests that are used to find equivalent nodes.
-        is_tracked: Whether the deployment tracker has recorded the current override of every key that is not pending.
-            If it has not, the stored key states must be recomputed.
-        expiries: The result of ``pending.forecast_expiries``.
-        is_missing: Whether the last full sync did not find the node.
-    """
-
-    pending: KeySources
-    inputs: frozenset[InputDigest]
-    is_tracked: bool
-    expiries: frozenset[ExpiryForecast]
-    is_missing: bool
-
-    @classmethod
-    def build(cls, rendering: Rendering, tracked: NodeKeys, *, is_missing: bool) -> ChangedNode:
-        """Describe a node, given its stored rendering and its tracked keys."""
-        pending, top_level_keys = list_pending_keys(rendering), rendering.data.keys
-        synced = {
-            (entry.key, entry.digest)
-            for entry in tracked
-            if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
-        }
-        is_tracked = is_missing or all(key in pending for key, _ in synced ^ rendering.digests.items())
-        inputs = digest_inputs(rendering, (entry.key for entry in tracked))
-        return cls(
-            locate_pending_keys(rendering, pending), inputs, is_tracked, forecast_expiries(rendering), is_missing
-        )
 
 
 @dataclass
@@ -97,10 +56,7 @@ class ChangeTracker:
         """
         was_complete, self.is_complete = self.is_complete is not False, False
         with log_tracking_errors():
-            missing_ids = {node_id for node_id, node in nodes.items() if node.is_missing}
-            self.tracker.record_pending({node_id: node.pending for node_id, node in nodes.items()}, keys, missing_ids)
-            self.tracker.record_inputs({node_id: node.inputs for node_id, node in nodes.items()}, keys)
-            self.tracker.record_expiries({node_id: node.expiries for node_id, node in nodes.items()}, keys)
+            self.tracker.record_change(nodes, keys)
             self.is_complete = was_complete and is_complete and all(node.is_tracked for node in nodes.values())
 
     @contextmanager

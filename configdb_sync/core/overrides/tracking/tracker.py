@@ -18,7 +18,7 @@ from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
-from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
+from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.rows import decode_node, decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import (
@@ -28,7 +28,6 @@ from configdb_sync.core.overrides.tracking.states import (
     InputDigest,
     KeyChange,
     KeyCheck,
-    KeySources,
     KeyState,
     NodeKeys,
     OriginalLines,
@@ -102,52 +101,28 @@ class DeploymentTracker:
         """Store the digests that the watcher found in the nodes' files. See ``KeyCheck.seen``."""
         self._update_checks(seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id]))
 
-    def record_pending(
-        self,
-        pending_by_node: Mapping[str, KeySources],
-        top_level_keys: Collection[str] | None,
-        missing_ids: Collection[str] = (),
-    ) -> None:
-        """Store the pending keys after an override change. If ``top_level_keys`` is given, other keys are unchanged.
-
-        ``missing_ids`` lists the nodes that the last full sync did not find.
-        """
-
-        def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
-            check = node.check.replace_pending(pending_by_node[node_id], top_level_keys)
-            return check.mark_missing() if node_id in missing_ids else check
-
-        self._update_checks(pending_by_node, build_check)
-
-    def record_inputs(
-        self, inputs: Mapping[str, frozenset[InputDigest]], top_level_keys: Collection[str] | None = None
-    ) -> None:
-        """Store the digests that identify equivalent nodes (see ``equivalent_nodes``). Untracked nodes are skipped.
-
-        If ``top_level_keys`` is given, the stored digests for other keys are kept.
-        """
+    def record_change(self, nodes: Mapping[str, ChangedNode], top_level_keys: Collection[str] | None) -> None:
+        """Store the nodes' states after an override change. If ``top_level_keys`` is given, other keys are kept."""
 
         def update(node_id: str, node: TrackedNode) -> TrackedNode:
-            old_entries = () if top_level_keys is None else node.inputs
-            kept = (entry for entry in old_entries if entry.key and entry.key[0] not in (top_level_keys or ()))
-            return replace(node, inputs=inputs[node_id].union(kept))
+            changed = nodes[node_id]
+            check = node.check.replace_pending(changed.pending, top_level_keys)
+            inputs, expiries = changed.inputs, changed.expiries
+            if top_level_keys is not None:
+                inputs |= {entry for entry in node.inputs if entry.key and entry.key[0] not in top_level_keys}
+                expiries |= {entry for entry in node.expiries if entry.top_level_key not in top_level_keys}
+            check = check.mark_missing() if changed.is_missing else check
+            return replace(node, check=check, inputs=inputs, expiries=expiries)
 
-        self._update_if_changed(inputs, update)
+        self._update_nodes(nodes, update)
 
-    def record_expiries(
-        self, expiries: Mapping[str, frozenset[ExpiryForecast]], top_level_keys: Collection[str] | None = None
-    ) -> None:
-        """Store the expiry forecasts by node ID. If ``top_level_keys`` is given, other keys are unchanged (S8)."""
+    def record_inputs(self, inputs: Mapping[str, frozenset[InputDigest]]) -> None:
+        """Store the digests that identify equivalent nodes (see ``equivalent_nodes``). Untracked nodes are skipped."""
+        self._update_if_changed(inputs, lambda node_id, node: replace(node, inputs=inputs[node_id]))
 
-        def update(node_id: str, node: TrackedNode) -> TrackedNode:
-            kept = (
-                entry
-                for entry in node.expiries
-                if top_level_keys is not None and entry.top_level_key not in top_level_keys
-            )
-            return replace(node, expiries=expiries[node_id].union(kept))
-
-        self._update_if_changed(expiries, update)
+    def record_expiries(self, expiries: Mapping[str, frozenset[ExpiryForecast]]) -> None:
+        """Store the expiry forecasts by node ID (S8)."""
+        self._update_if_changed(expiries, lambda node_id, node: replace(node, expiries=expiries[node_id]))
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str], now: datetime) -> None:
         """Store which keys are pending, and which keys are in the nodes' files although this master recorded no sync.
