@@ -1,7 +1,8 @@
 """Another tool's PUT of a node's overrides on 200 synced nodes of 400 KB, relative to tuning-box 0.1.0.
 
-The servers are set up as in ``bench_server``. Only our server locks the environment, adds a history entry, computes the
-warnings, renders the rules and updates the status. Its state database is SQLite.
+The servers are set up as in ``bench_server``, except that ours runs once on PostgreSQL and once on SQLite, the default.
+Only our server locks the environment, adds a history entry, computes the warnings, renders the rules and updates the
+status. Its state database is always SQLite.
 """
 
 from __future__ import annotations
@@ -28,33 +29,31 @@ HIERA_CONFIG = Path(__file__).parents[1] / "examples/small-cloud/node-2/etc/hier
 
 
 def measure(full: bool) -> Iterator[Measurement]:
-    """Yield the ratio of the request rates, with 10 nodes in a quick run."""
+    """Yield the ratios of the request rates, with 10 nodes in a quick run."""
     require(postgresql.get_skip_reason() or tuning_box.get_skip_reason())
-    node_count, rounds = (200, 12) if full else (10, 2)
+    node_count, rounds = (200, 9) if full else (10, 2)
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         cluster = stack.enter_context(postgresql.run_cluster(durable=True))
-        trees, state = directory / "trees", directory / "state"
-        options = ("--configdb-database", cluster.create("configdb"))
+        trees = directory / "trees"
         write_environment(trees, node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
         for node_directory in trees.iterdir():
             shutil.copy(HIERA_CONFIG, node_directory / "etc")
-        measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, "--state", state, *options)
-        server = stack.enter_context(run_configdb(state, *options, "--workers", "2"))
         node_ids = range(1, node_count + 1)
         paths = [f"/environments/{ENVIRONMENT_ID}/nodes/{node_id}/resources/astute/overrides" for node_id in node_ids]
 
         baseline = BenchmarkedServer(stack.enter_context(run_tuning_box(cluster.create("tuning_box"), directory)))
         baseline.upload("small", node_count=node_count)
         baseline_paths = baseline.list_document_paths("small", 1, node_count, "overrides")
-        yield compare_rates(
-            f"PUT of a node's overrides on {node_count} synced nodes, rate / tuning-box",
-            Workload(server.port, "PUT", paths, server.headers, BODY),
-            replace(baseline.build_put_workload("small"), paths=baseline_paths, body=BODY),
-            rounds,
-            seconds=2.0,
-            minimum=0.06,
-        )
+        baseline_workload = replace(baseline.build_put_workload("small"), paths=baseline_paths, body=BODY)
+
+        for name, options in (("SQLite", ()), ("PostgreSQL", ("--configdb-database", cluster.create("configdb")))):
+            state = directory / name
+            measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, "--state", state, *options)
+            with run_configdb(state, *options, "--workers", "2") as server:
+                label = f"PUT of a node's overrides on {node_count} synced nodes, {name}, rate / tuning-box"
+                workload = Workload(server.port, "PUT", paths, server.headers, BODY)
+                yield compare_rates(label, workload, baseline_workload, rounds, seconds=2.0, minimum=0.06)
 
 
 if __name__ == "__main__":

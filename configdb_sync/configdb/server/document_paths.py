@@ -101,11 +101,11 @@ def parse_document_path(path: str) -> DocumentPath:
 
 
 @functools.cache
-def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[Any]:
+def _build_resolve_query(kind: Kind | None, *, by_name: bool, lock: bool) -> Select[Any]:
     """Return a query that joins an environment's levels with the requested resource definition.
 
-    The result has one row per level and definition. If ``locked_kind`` is ``values`` or ``overrides``, the query also
-    locks the document's row and selects the version columns for the values or the overrides.
+    The result has one row per level and definition. If ``kind`` is ``values`` or ``overrides``, the query also selects
+    the version columns of that document. With ``lock``, it locks the document's row.
     """
     is_requested = (
         _DEFINITIONS.c.name == bindparam("resource", type_=Text)
@@ -124,26 +124,22 @@ def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[A
         .where(_ENVIRONMENTS.c.id == environment_id)
         .order_by(_LEVELS.c.position, _DEFINITIONS.c.id)
     )
-    if locked_kind is None:
+    if kind is None:
         return query
     definition_id = (
         select(func.min(_DEFINITIONS.c.id))
         .select_from(linked_definitions)
         .where(_LINKS.c.environment_id == environment_id)
     )
-    columns = (_DOCUMENTS.c[f"{locked_kind}_{name}"].label(name) for name in ("version", "digest", "version_id"))
-    locked_document = (
-        select(_DOCUMENTS.c.id, *columns)
-        .where(
-            _DOCUMENTS.c.environment_id == environment_id,
-            _DOCUMENTS.c.definition_id == definition_id.scalar_subquery(),
-            _DOCUMENTS.c.level == bindparam("level"),
-            _DOCUMENTS.c.level_value == bindparam("value"),
-        )
-        .with_for_update()
-        .subquery()
+    columns = (_DOCUMENTS.c[f"{kind}_{name}"].label(name) for name in ("version", "digest", "version_id"))
+    document_query = select(_DOCUMENTS.c.id, *columns).where(
+        _DOCUMENTS.c.environment_id == environment_id,
+        _DOCUMENTS.c.definition_id == definition_id.scalar_subquery(),
+        _DOCUMENTS.c.level == bindparam("level"),
+        _DOCUMENTS.c.level_value == bindparam("value"),
     )
-    return query.outerjoin_from(_ENVIRONMENTS, locked_document, true()).add_columns(*locked_document.c)
+    document = (document_query.with_for_update() if lock else document_query).subquery()
+    return query.outerjoin_from(_ENVIRONMENTS, document, true()).add_columns(*document.c)
 
 
 _SELECT_LEVELS = (
@@ -161,7 +157,7 @@ def locate_document(connection: Connection, environment_id: int, path: DocumentP
         MissingObjectError: The environment, a level or the definition does not exist.
         DataConflictError: Several of the environment's components contain a definition with the requested name.
     """
-    location, _ = _resolve_path(connection, environment_id, path, locked_kind=None)
+    location, _ = _resolve_path(connection, environment_id, path, kind=None, lock=False)
     return location
 
 
@@ -171,11 +167,17 @@ def lock_document(connection: Connection, environment_id: int, path: DocumentPat
     A single SQL statement resolves the path and locks the row. The row has the columns ``id``, ``version``, ``digest``
     and ``version_id``. They are all None if nothing is stored yet.
     """
-    return _resolve_path(connection, environment_id, path, path.kind)
+    return _resolve_path(connection, environment_id, path, path.kind, lock=True)
+
+
+def read_document_row(connection: Connection, environment_id: int, path: DocumentPath) -> Row[Any]:
+    """Return a document's row as ``lock_document`` does, but without locking it."""
+    _, row = _resolve_path(connection, environment_id, path, path.kind, lock=False)
+    return row
 
 
 def _resolve_path(
-    connection: Connection, environment_id: int, path: DocumentPath, locked_kind: Kind | None
+    connection: Connection, environment_id: int, path: DocumentPath, kind: Kind | None, *, lock: bool
 ) -> tuple[DocumentLocation, Row[Any]]:
     """Return a document's location and the first row of ``_build_resolve_query``. See ``locate_document``."""
     levels, resource = path.levels, path.resource
@@ -185,7 +187,7 @@ def _resolve_path(
         level, value = levels[-1] if levels else ROOT
         parameters = {"environment": environment_id, "resource": resource_key, "level": level, "value": value}
         rows = connection.execute(
-            _build_resolve_query(locked_kind, by_name=isinstance(resource, str)), parameters
+            _build_resolve_query(kind, by_name=isinstance(resource, str), lock=lock), parameters
         ).all()
     _check_level_rows(environment_id, rows, levels)
     definition_ids = sorted({row.definition_id for row in rows if row.definition_id is not None})

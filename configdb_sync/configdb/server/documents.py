@@ -25,6 +25,7 @@ from configdb_sync.configdb.server.document_paths import (
     Kind,
     check_levels,
     locate_document,
+    read_document_row,
 )
 from configdb_sync.configdb.server.document_store import (
     ENVIRONMENT_PARAMETER,
@@ -80,13 +81,14 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
         raise DataConflictError("effective values have no versions; omit the parameter 'version' or 'effective'")
 
     def build_response(connection: Connection) -> ApiResponse:
-        location = locate_document(connection, environment_id, path)
         if is_effective:
-            return _render_effective_values(request, connection, location)
+            return _render_effective_values(request, connection, locate_document(connection, environment_id, path))
         if "version" in args:
+            location = locate_document(connection, environment_id, path)
             document = _fetch_version(connection, location, path.kind, args["version"], request.limits)
         else:
-            document = read_pair(connection, location).get(path.kind)
+            row = read_document_row(connection, environment_id, path)
+            document = StoredDocument() if row.id is None else StoredDocument(row.version, row.digest, row.version_id)
         if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
             return not_modified
         content, _ = split_content(request, connection, environment_id, path, read_content(connection, document))
