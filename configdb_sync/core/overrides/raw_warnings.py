@@ -44,7 +44,8 @@ def find_edit_warnings(edits: Sequence[DocumentEdit], nodes: Sequence[NodeData],
     masker, nodes_by_id = preview.masker, {data.node.id: data for data in nodes}
     for status in preview.statuses:
         if isinstance(status.override, RawOverride):
-            reached = [nodes_by_id[node_id] for node_id, state in status.nodes.items() if state.has_effect]
+            # Even if another file shadows the override, it is written to its own file, where `globals` may read it.
+            reached = [nodes_by_id[node_id] for node_id, state in status.nodes.items() if state.winner is None]
             found += _compare_with_base_values(status.override, reached, masker)
     for edit in edits:
         found += _find_replaced_keys(edit, masker)

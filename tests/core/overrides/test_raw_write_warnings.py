@@ -37,7 +37,7 @@ def set_rule(cloud: Cloud) -> None:
 
 
 def add_globals(cloud: Cloud) -> None:
-    cloud.write(2, "globals", {"workers": 2})
+    cloud.write(2, "globals", {"workers": 2, "nova": {"db_password": "old", "port": 1}})
     cloud.rewrite(2, debug=False)
     cloud.sync()
 
@@ -57,6 +57,7 @@ def replace_overrides(body: Any, expected: str, prepare: Callable[[Cloud], objec
 
 CASES = {
     "drops": replace_overrides({"nova": {"port": 3}}, "drops nova.db_password (node 2)"),
+    "drops-although-shadowed": replace_overrides({"nova": {"port": 3}}, "drops nova.db_password", add_globals),
     "drops-all": replace_overrides({"nova": None}, "drops nova.db_password, nova.port"),
     "freezes": replace_overrides({"nova": {"db_password": "old", "port": 3}}, "changes in Fuel: nova.db_password"),
     "blocks": replace_overrides({"nova": {"db_password": "x", "port": 3}}, "is blocked by", set_rule),

@@ -271,7 +271,7 @@ def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(synced_cli: 
     result = synced_cli("config", "override", "--node", 1, "--set", "nova.debug=true")
     assert "Blocked rule: nova.workers" in result.out
     assert "nova.workers: 8 -> 4" in result.out
-    assert "Values from rules are not copied" in result.err
+    assert "Warning: the rule on nova.workers for all nodes is blocked" in result.out
 
 
 @pytest.mark.slow
