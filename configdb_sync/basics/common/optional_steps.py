@@ -30,6 +30,7 @@ class Step(StrEnum):
     ROLLOUTS = "update the rollout history"
     COUNTS = "count the overridden keys"
     FINGERPRINTS = "record which nodes are in sync"
+    GLOBALS = "find Fuel's values for the overrides that were copied to globals.yaml"
     WARNINGS = "check for warnings"
     REPORT = "build the report"
     HISTORY = "update the sync history"

@@ -7,7 +7,7 @@ removed, until the task runs again.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import lru_cache
 
@@ -129,6 +129,29 @@ OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")}
 INPUTS_WITH_DEFAULTS = frozenset({"nova_rate_limits"})
 """Mappings for which the ``globals`` task provides a default. They are missing on a new node until the task runs."""
 
+_FORWARDED_KEYS: Mapping[str, tuple[str, ...]] = {
+    **dict.fromkeys(("access", "base_syslog", "debug", "deployment_mode", "glance", "glance_glare", "heat"), ()),
+    **dict.fromkeys(("master_ip", "mysql", "network_scheme", "openstack_version", "rabbit", "sahara", "swift"), ()),
+    **dict.fromkeys(("syslog", "vcenter"), ()),
+    "ceilometer": ("*_time_to_live", "http_timeout", "notification_driver"),
+    "cinder": ("cinder_report_interval", "cinder_service_down_time"),
+    "keystone": ("service_token_off",),
+    "murano": ("plugins", "rabbit"),
+    "nova": (
+        *("network_manager", "network_size", "nova_rate_limits", "nova_report_interval", "nova_service_down_time"),
+        *("num_networks", "vncproxy_protocol"),
+    ),
+    "storage": ("volume_backend_names",),
+}
+"""The keys of Fuel's base files that the task copies under the same name, in fuel-library 9.0 to 11.
+
+Each key maps to glob patterns for the nested keys that the task sets itself. A shared name does not imply a copy. For
+example, ``management_vip`` is in both files, but the task takes it from ``network_metadata``.
+"""
+
+_FORWARDED_DEFAULTS: Mapping[KeyPath, str] = {("rabbit", "user"): "nova"}
+"""The values that the task adds to a copied block if the base files lack them, in fuel-library 9.0 to 11."""
+
 _MIN_SUBSTRING_LENGTH = 4
 """The minimum length of a string that is recognized inside another value. Shorter strings match by chance."""
 
@@ -173,8 +196,8 @@ def find_values_copied_to_globals(
         ):
             paths.add(same_path)
         # A value that is derived from a scalar may not contain a recognizable copy of it. For example, the log levels
-        # are derived from `debug`.
-        if is_derived and len(key) == 1 and globals_key in globals_before:
+        # are derived from `debug`. They always change with it, so they need no earlier version for comparison.
+        if is_derived and len(key) == 1 and (globals_key in globals_before or key == ("debug",)):
             paths.add((globals_key,))
         for path in paths:
             copy = get_value(globals_after, path)
@@ -185,6 +208,30 @@ def find_values_copied_to_globals(
             )
             if is_new:
                 yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
+
+
+def predict_forwarded_values(keys: Iterable[KeyPath], inputs: Sequence[Document]) -> dict[KeyPath, JsonOrAbsent]:
+    """Return the values that the ``globals`` task would write for ``keys``, omitting those that are not known.
+
+    ``inputs`` contains the node's base files, highest priority first. ``ABSENT`` means that the task omits the key.
+
+    >>> keys = [("rabbit", "user"), ("nova", "state_path"), ("nova", "vncproxy_protocol"), ("sql_connection",)]
+    >>> predict_forwarded_values(keys, [{"rabbit": {}, "nova": {"state_path": "/srv"}}])
+    {('rabbit', 'user'): 'nova', ('nova', 'state_path'): '/srv'}
+    """
+    predicted = {}
+    for key in keys:
+        documents = [document for document in inputs if key[0] in document]
+        if key[0] not in _FORWARDED_KEYS or not documents:
+            continue
+        if len(key) == 1:
+            is_forwarded = not _FORWARDED_KEYS[key[0]] and not any(is_prefix(key, path) for path in _FORWARDED_DEFAULTS)
+        else:
+            is_forwarded = not any(fnmatchcase(key[1], pattern) for pattern in _FORWARDED_KEYS[key[0]])
+        if is_forwarded:
+            values = (value for document in documents if (value := get_value(document, key)) is not ABSENT)
+            predicted[key] = next(values, _FORWARDED_DEFAULTS.get(key, ABSENT))
+    return predicted
 
 
 def list_input_keys(derived_key: str) -> list[str]:

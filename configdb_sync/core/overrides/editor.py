@@ -460,7 +460,7 @@ class OverrideEditor(OverrideView):
                 states[rule] |= self._compute_node_state(rendering, rule)
             before = old_data.compute_effective(old_data.rendered)
             value_changes.add_node(before, rendering)
-            node_warnings = iter_node_warnings(before, old_data.ledger, rendering, reported_rules)
+            node_warnings = iter_node_warnings(before, rendering, reported_rules)
             for warning in chain(node_warnings, dict.fromkeys(find_fragment_warnings(rendering, self.reader_map))):
                 warnings[warning].append(old_data.node.id)
 

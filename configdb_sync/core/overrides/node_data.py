@@ -14,8 +14,14 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
 from configdb_sync.configdb.client.model import VALUES, TaggedDocument
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS, is_derived_key, list_input_keys
-from configdb_sync.core.overrides.ledger import KeyDigest, Ledger
+from configdb_sync.core.overrides.derived_values import (
+    DERIVED_KEYS,
+    GLOBALS,
+    is_derived_key,
+    is_still_in_globals,
+    list_input_keys,
+)
+from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, Ledger
 
 Documents: TypeAlias = Mapping[str, Document]
 """Documents by data source."""
@@ -205,6 +211,14 @@ class NodeData:
     def visible_raw(self) -> list[RawOverride]:
         """The raw overrides that are not hidden by a more specific level."""
         return [override for override in self.raw if override.hidden_by is None]
+
+    @property
+    def globals_copies(self) -> list[CopiedValue]:
+        """The base values in ``globals`` that came from overrides, sorted.
+
+        The ledger lists a copy until the sync after the one that replaced it, in case that sync is killed.
+        """
+        return sorted(copy for copy in self.ledger.copied if is_still_in_globals(copy, self.values))
 
     @cached_property
     def inherited(self) -> Documents:

@@ -10,7 +10,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.ledger import Ledger, compute_digest
+from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.results import ValueChange
@@ -94,10 +94,8 @@ def _find_unchanged_winner(key: KeyPath, source: str, before: Documents, renderi
     return None
 
 
-def iter_node_warnings(
-    before: Documents, ledger: Ledger, rendering: Rendering, reported_rules: set[Rule]
-) -> Iterator[OverrideWarning]:
-    """Yield the warnings about a node's new rendering, given its effective data and ledger before the change."""
+def iter_node_warnings(before: Documents, rendering: Rendering, reported_rules: set[Rule]) -> Iterator[OverrideWarning]:
+    """Yield the warnings about a node's new rendering, given its effective data before the change."""
     # A change can block other rules, for example by removing the node rule that resolved a conflict between roles. The
     # reported rules do not need this warning, because their states are already shown.
     other_blocked_rules = [rule for rule in rendering.blocked if rule not in reported_rules]
@@ -109,7 +107,7 @@ def iter_node_warnings(
     # Several rules can produce the same warning, which must list the node only once.
     rules_on_node = [rule for rule in rendering.rules if rule in reported_rules]
     yield from dict.fromkeys(find_gap_warnings(rendering, rules_on_node))
-    yield from find_globals_input_warnings(before, rendering.effective, ledger.copied)
+    yield from find_globals_input_warnings(before, rendering.effective, rendering.data.globals_copies)
 
 
 def find_covered_rules(rules: Iterable[Rule], rule_set: RuleSet, now: datetime) -> dict[Rule, Rule]:

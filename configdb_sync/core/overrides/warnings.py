@@ -351,7 +351,7 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
                 f"Fuel has changed a list, but the rule on {format_key(rule.key)} hides the change; {CHANGED_LIST_HINT}"
             )
             yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
-    for copy in find_stale_copies(ledger.copied, rendering.effective):
+    for copy in find_stale_copies(rendering.data.globals_copies, rendering.effective):
         message = (
             f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
             f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"

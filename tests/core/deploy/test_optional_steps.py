@@ -33,6 +33,7 @@ OPTIONAL_FUNCTIONS = {
         "core.sync.run.encode_fingerprint",
         "core.sync.read.node._find_fingerprint",
     ],
+    Step.GLOBALS: ["core.sync.decide.rendered_rules.correct_globals"],
     Step.WARNINGS: [
         "core.sync.node_steps.find_override_warnings",
         "core.sync.decide.plan_notes._iter_document_notes",

@@ -146,7 +146,7 @@ def _choose_hierarchy(data: NodeData, path: KeyPath, before: Documents, after: D
 
 def _look_up(data: NodeData, documents: Documents, path: KeyPath) -> JsonOrAbsent:
     """Return a key's highest-priority value. If ``globals`` contains a copy of an override, it is searched last."""
-    has_copy = any(is_overlapping(copy.input_key, path) for copy in data.ledger.copied)
+    has_copy = any(is_overlapping(copy.input_key, path) for copy in data.globals_copies)
     sources = sorted(data.hierarchy, key=lambda source: has_copy and source == GLOBALS)
     values = (get_value(documents, (source, *path)) for source in sources)
     return next((value for value in values if value is not ABSENT), ABSENT)

@@ -14,7 +14,6 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_va
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
-from configdb_sync.core.overrides.derived_values import is_still_in_globals
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import is_service_missing
@@ -223,9 +222,8 @@ def _iter_formerly_overridden_keys(data: NodeData, tracked_keys: Collection[KeyP
     # The ledger is stored in ConfigDB, so it is available even if the state database was lost.
     yield from (entry.key for entry in data.synced_digests if entry.key not in tracked_keys)
     yield from (copy.key for copy in data.ledger.plugin_copies)
-    for copy in data.ledger.copied:
-        if is_still_in_globals(copy, data.values):
-            yield from (copy.key, copy.input_key)
+    for copy in data.globals_copies:
+        yield from (copy.key, copy.input_key)
 
 
 def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:

@@ -15,6 +15,9 @@ value is recorded as a copy in the node's ledger (its override metadata in Confi
 - A copy in an operator file, such as ``override/common``, is also left in place with an unknown origin. The operator
   may have added it to make the override permanent.
 
+Fuel's ``globals`` task copies overrides in the same way, into a new node's ``globals.yaml``. What that task would have
+written without the override is often known, so ``correct_globals`` makes that the base value.
+
 This module performs no I/O.
 """
 
@@ -25,9 +28,10 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.layers import is_caller_specific, is_plugin_file
-from configdb_sync.core.inventory.keys import get_value, is_prefix
-from configdb_sync.core.overrides.ledger import PluginCopy, compute_digest
+from configdb_sync.basics.hiera.layers import BASE_SOURCES, is_caller_specific, is_plugin_file
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.core.overrides.derived_values import GLOBALS, predict_forwarded_values
+from configdb_sync.core.overrides.ledger import CopiedValue, PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import PRESENT, is_ensure_key
@@ -89,6 +93,36 @@ def follow_copies(
     return frozenset(ledger_copies), corrected
 
 
+def correct_globals(documents: Mapping[str, NodeValues], rendering: Rendering) -> dict[str, NodeValues]:
+    """Give Fuel's values to the keys that the ``globals`` task has copied from overrides, as base values (U18, U32).
+
+    A copy is kept if Fuel's value is not known, and is then reported once it is stale. It is also kept while only the
+    base file is overridden, because the override reaches Puppet through the copy.
+
+    Returns:
+        The corrected ``globals`` document by data source, or an empty dict if there is nothing to correct.
+    """
+    data = rendering.data
+    copies = [copy for copy in data.globals_copies if copy.key == copy.input_key and copy.input_source in BASE_SOURCES]
+    sources = [source for source in data.hierarchy if source in BASE_SOURCES and data.values.get(source)]
+    if not copies or not documents.keys() >= {GLOBALS, *sources}:
+        return {}
+    keys = [copy.key for copy in copies]
+    fuel_values = predict_forwarded_values(keys, [data.values[source] for source in sources])
+    new_values = predict_forwarded_values(keys, [rendering.effective[source] for source in sources])
+    uncertain_keys = [key for source in (GLOBALS, *sources) for key in documents[source].unknown_leaves]
+    overridden_keys = rendering.list_overridden_keys(GLOBALS)
+    document = documents[GLOBALS]
+    for copy in copies:
+        if copy.key not in fuel_values or any(is_overlapping(key, copy.key) for key in uncertain_keys):
+            continue
+        value = fuel_values[copy.key]
+        is_overridden = any(is_prefix(key, copy.key) for key in overridden_keys)
+        if compute_digest(value) != copy.digest and (is_overridden or is_json_equal(new_values[copy.key], value)):
+            document = _replace_base_value(document, copy, value, kept_blocks=document.values)
+    return {} if document is documents[GLOBALS] else {GLOBALS: document}
+
+
 def _find_new_copies(documents: Mapping[str, NodeValues], stored_values: Documents) -> Iterator[PluginCopy]:
     """Yield the new values in a file that match an override of the same key in another file.
 
@@ -142,7 +176,7 @@ def _is_copy_of_block(block: JsonOrAbsent, state: OverriddenKey) -> bool:
     )
 
 
-def _has_value(copy: PluginCopy, documents: Documents, data_source: str) -> bool:
+def _has_value(copy: PluginCopy | CopiedValue, documents: Documents, data_source: str) -> bool:
     """Return whether a data source contains the copied value. A key removal matches only if the block still exists."""
     document = documents.get(data_source, {})
     return copy.key[0] in document and compute_digest(get_value(document, copy.key)) == copy.digest
@@ -170,12 +204,21 @@ def _replace_copy(node_values: NodeValues, copy: PluginCopy, value: JsonOrAbsent
         node_values = replace(node_values, unknown_leaves={**node_values.unknown_leaves, copy.key: file_value})
     # If the block remains in the file, keep it in the base values even if it is empty. Rules for its other keys then
     # still apply to this file.
-    kept_blocks: Document = {copy.key[0]: {}} if not is_certain else {}
+    return _replace_base_value(node_values, copy, value, kept_blocks={copy.key[0]: {}} if not is_certain else {})
+
+
+def _replace_base_value(
+    node_values: NodeValues, copy: PluginCopy | CopiedValue, value: JsonOrAbsent, *, kept_blocks: Document
+) -> NodeValues:
+    """Return the document with a copied value replaced. An emptied mapping stays if ``kept_blocks`` has it."""
     if node_values.kept_values is not None:
         node_values = replace(
             node_values, kept_values=replace_leaves(node_values.kept_values, {copy.key: value}, kept_blocks)
         )
-    if _has_value(copy, {copy.data_source: node_values.values}, copy.data_source):
+    data_source = node_values.source.data_source
+    if _has_value(copy, {data_source: node_values.values}, data_source):
         values = replace_leaves(node_values.values, {copy.key: value}, kept_blocks)
-        node_values = replace(node_values, values=values, digest=compute_values_digest(values, source.document))
+        node_values = replace(
+            node_values, values=values, digest=compute_values_digest(values, node_values.source.document)
+        )
     return node_values

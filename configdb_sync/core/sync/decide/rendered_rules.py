@@ -17,7 +17,6 @@ from configdb_sync.core.overrides.derived_values import (
     GLOBALS,
     find_values_copied_to_globals,
     is_read_by_globals_task,
-    is_still_in_globals,
 )
 from configdb_sync.core.overrides.ledger import CopiedValue, HeldBackValue, Ledger
 from configdb_sync.core.overrides.node_data import Documents, NodeData
@@ -31,7 +30,7 @@ from configdb_sync.core.overrides.warnings import (
 from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
-from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
+from configdb_sync.core.sync.attribute.plugin_copies import correct_globals, follow_copies
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.core.sync.read.node import OpenNode
@@ -123,7 +122,7 @@ def _collect_rendering_inputs(
 def follow_plugin_copies(
     node: OpenNode, rule_set: RuleSet, rendering: Rendering, documents: Mapping[str, NodeValues]
 ) -> tuple[Rendering, dict[str, NodeValues]]:
-    """Update the outdated copies of overrides that plugins have written to their own Hiera files.
+    """Update the outdated copies of overrides that plugins and Fuel's ``globals`` task have written to their files.
 
     Return the new rendering, and the documents that changed.
     """
@@ -131,6 +130,8 @@ def follow_plugin_copies(
     copies, corrected = follow_copies(documents, stored_values, rendering, node.options.accept)
     for node_values in corrected.values():
         log_step(node.id, node_values.source.path, "has a copy of an override that has since been changed or removed")
+    with node.optional_steps.guard(Step.GLOBALS):
+        corrected |= correct_globals(documents, rendering)
     data = rendering.data
     if not corrected and copies == data.ledger.plugin_copies:
         return rendering, {}
@@ -162,7 +163,7 @@ def add_copies_to_ledger(
         records: The node's sync records, by data source.
         rules: The active rules for the node.
     """
-    copies = {copy for copy in data.ledger.copied if is_still_in_globals(copy, data.values)}
+    copies = set(data.globals_copies)
     copies.update(_find_copies_of_written_values(data, stored_values, records))
     copies.update(_find_copies_of_repeated_values(data, stored_values, rules))
     return replace(data.ledger, copied=frozenset(copies))
