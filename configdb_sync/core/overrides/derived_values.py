@@ -260,6 +260,17 @@ def iter_results(input_key: KeyPath, derived_key: str) -> Iterator[tuple[KeyPath
             yield result_path, False
 
 
+def select_affected_patterns(
+    patterns: Iterable[str], input_keys: Collection[KeyPath], globals_keys: Iterable[str]
+) -> tuple[str, ...]:
+    """Return the ``patterns`` that match one of a node's ``globals_keys`` that depends on ``input_keys``.
+
+    The computed keys differ between releases. For example, Fuel 9 has no ``transport_url``.
+    """
+    names = [name for name in globals_keys if any(any(iter_results(key, name)) for key in input_keys)]
+    return tuple(pattern for pattern in patterns if any(fnmatchcase(name, pattern) for name in names))
+
+
 @lru_cache(maxsize=4096)
 def _list_derivations(input_name: str, derived_key: str) -> tuple[tuple[KeyPath, KeyPath, bool], ...]:
     """Return the input path, the result path and whether it is a copy, for each link between two top-level keys."""

@@ -29,6 +29,7 @@ from configdb_sync.core.overrides.derived_values import (
     GLOBALS,
     find_stale_copies,
     is_read_by_globals_task,
+    select_affected_patterns,
 )
 from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_desired_options
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
@@ -299,7 +300,7 @@ def find_expiry_warnings(
 
 
 def find_globals_input_warnings(
-    before: Documents, after: Documents, copies: Iterable[CopiedValue] = ()
+    before: Documents, after: Documents, copies: Iterable[CopiedValue] = (), *, is_complete: bool = False
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each changed key that Fuel's ``globals`` task uses to compute other keys.
 
@@ -307,19 +308,25 @@ def find_globals_input_warnings(
 
     ``before`` and ``after`` are the node's data before and after the change. A key is known to be an input of the task
     if it is listed in ``DERIVED_KEYS``, or is the ``input_key`` of an entry in ``copies``. Other keys are not compared.
+    If the data ``is_complete``, only the computed keys that the node has and that the change affects are reported.
     """
     derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
         DERIVED_KEYS
     )
     all_sources = filter(is_read_by_globals_task, {**before, **after})
     sources = [source for source in all_sources if before.get(source) is not after.get(source)]
-    for key, derived_keys in derived_keys_by_input.items():
+    for key, patterns in derived_keys_by_input.items():
         changed_sources = {
             source
             for source in sources
             if not is_json_equal(get_value(before, (source, key)), get_value(after, (source, key)))
         }
-        if changed_sources:
+        derived_keys = patterns
+        if changed_sources and is_complete:
+            blocks = [(get_value(before, (name, key)), get_value(after, (name, key))) for name in changed_sources]
+            changed_keys = [path for old, new in blocks for path in find_changed_paths(old, new, (key,))]
+            derived_keys = select_affected_patterns(patterns, changed_keys, before[GLOBALS])
+        if changed_sources and derived_keys:
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
             if changed_sources.isdisjoint(BASE_SOURCES):
                 message += (

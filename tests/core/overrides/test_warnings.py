@@ -74,7 +74,7 @@ def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     cloud.sync()
     cloud.sync()
     cloud.clock.advance(60)
-    assert {warning.kind.value for warning in cloud.env.plan().nodes[0].warnings} == {"expired", "globals-input"}
+    assert {warning.kind.value for warning in cloud.env.plan().nodes[0].warnings} == {"expired"}
     assert sync_and_get_warned_keys(cloud, WarningKind.EXPIRED) == {"nova.port"}
     assert sync_and_get_warned_keys(cloud, WarningKind.EXPIRED) == set()
 

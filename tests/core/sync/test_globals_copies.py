@@ -107,6 +107,25 @@ def test_killed_sync_does_not_forget_the_copy(master: Master, fuel_text: str, st
 
 
 @pytest.mark.parametrize(
+    ("key", "computed_key", "is_warned"),
+    [
+        ("rabbit.user", "transport_url", True),
+        ("rabbit.user", "sql_connection", False),
+        ("nova.db_password", "sql_connection", True),
+        ("nova.workers", "sql_connection", False),
+    ],
+)
+def test_sync_asks_for_the_task_only_if_a_computed_key_of_the_node_is_affected(
+    master: Master, key: str, computed_key: str, is_warned: bool
+) -> None:
+    master.rewrite("astute", rabbit={"password": "CANARY-rabbit"})
+    master.rewrite("globals", **{computed_key: "url"})
+    master.sync()
+    master.set_rules(build_rule(key, "tool"))
+    assert bool(list_warned_keys(master.sync(), WarningKind.GLOBALS_INPUT)) == is_warned
+
+
+@pytest.mark.parametrize(
     ("key", "expected"),
     [
         ("rabbit.user", "cluster"),

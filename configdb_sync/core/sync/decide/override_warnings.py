@@ -49,7 +49,8 @@ def find_override_warnings(
     yield from find_literal_key_warnings(pending_raw)
     # In the pre stage, Fuel's globals task has not run yet.
     if GLOBALS in file_values and node.options.stage is not Stage.PRE:
-        yield from find_globals_input_warnings(file_values, {name: item.target for name, item in decisions.items()})
+        targets = {name: item.target for name, item in decisions.items()}
+        yield from find_globals_input_warnings(file_values, targets, is_complete=True)
 
 
 def find_orphan_warnings(
