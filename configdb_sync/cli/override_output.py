@@ -25,7 +25,7 @@ from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, R
 from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.service_options import describe_ensure_change
 from configdb_sync.core.overrides.tracking.states import NodeState, State
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 
 _MAX_VALUE_CHANGES = 20
 _WARNINGS_REPORTED_BY_SYNC = (
@@ -230,7 +230,12 @@ def _group_rules(rules: Iterable[Rule]) -> Iterable[list[Rule]]:
 
 
 def _format_warnings(result: ChangeResult, omitted_kinds: Collection[WarningKind] = ()) -> Iterator[Note]:
-    warnings = {warning: ids for warning, ids in result.warnings.items() if warning.kind not in omitted_kinds}
+    def is_shown(warning: OverrideWarning) -> bool:
+        # The list of readers already shows where the `globals` task must run, but not that it ignores a data source.
+        is_redundant = bool(result.readers) and warning.kind is WarningKind.GLOBALS_INPUT and not warning.data_source
+        return warning.kind not in omitted_kinds and not is_redundant
+
+    warnings = {warning: ids for warning, ids in result.warnings.items() if is_shown(warning)}
     for line in format_warnings(warnings, "`configdb-sync override set KEY=VALUE --node NODE`"):
         yield Note(f"Warning: {line}")
 

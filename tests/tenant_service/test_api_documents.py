@@ -63,7 +63,7 @@ def test_public_openapi_only_has_reads_of_one_tenant() -> None:
 def test_every_response_with_a_body_has_a_schema() -> None:
     for path, method, operation in list_operations(OPENAPI):
         for status, response in operation["responses"].items():
-            has_body = method != "head" and status not in {"204", "303", "304"}
+            has_body = method != "head" and status not in {"204", "303", "304", "414"}
             is_redirect_to_page = (path, status) == ("/", "303")  # Like a 301, it has the body of an error.
             assert ("content" in response) is (has_body or is_redirect_to_page), (method, path, status)
             assert all(content["schema"] for content in response.get("content", {}).values())

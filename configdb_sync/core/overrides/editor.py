@@ -46,7 +46,6 @@ from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
-    WarningKind,
     find_interpolation_warnings,
     find_literal_key_warnings,
     find_logging_warnings,
@@ -498,11 +497,6 @@ class OverrideEditor(OverrideView):
             list_tasks = cache(partial(list_reading_tasks, self.reader_map))
             for rule, affected_nodes in nodes_by_rule.items():
                 readers[rule] = {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
-            # The list of readers already shows where the `globals` task must run. Keep only the warning that the task
-            # ignores a data source.
-            for warning in result.warnings:
-                if warning.kind is WarningKind.GLOBALS_INPUT and not warning.data_source:
-                    del warnings[warning]
         for rule, affected_nodes in nodes_by_set_rule.items():
             if affected_nodes:
                 for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map):

@@ -59,7 +59,8 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     cloud.sync()
     overrides = cloud.env.overrides
     result = overrides.set("workers_ratio", 2, all_nodes=True)
-    assert (list(result.readers.values()), result.warnings) == ([{"1": ("globals", "api"), "2": ()}], {})
+    assert list(result.readers.values()) == [{"1": ("globals", "api"), "2": ()}]
+    assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["1", "2"])]
     for key, advice in (("mirror_type", "globals task may read it"), ("nova_db_password", "computes it from nova")):
         (warning,) = overrides.set(key, "changed", node=2).warnings
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)
@@ -119,7 +120,7 @@ def test_commands_print_readers_and_suggest_deploy_only_with_nailgun(cloud: Clou
         "{version: 1, name: time, overrides: [{key: ntp_servers, value: [a], node: '2'},"
         " {key: nova.port, value: 2, node: '1'}]}"
     )
-    (warning,) = cloud.cli("override", "apply", file, "--dry-run", "--format", "json").json["warnings"]
+    *_, warning = cloud.cli("override", "apply", file, "--dry-run", "--format", "json").json["warnings"]
     assert "no reader found for nova.port" in warning
 
 

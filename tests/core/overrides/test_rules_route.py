@@ -16,6 +16,7 @@ from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.errors import UnavailableError
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
+from tests.support.manifests import write_modules
 from tests.tenants.support import CHANGE_INFO, Reply
 
 URL = "/environments/5/rules/ansible"
@@ -227,6 +228,18 @@ def test_response_says_that_a_service_option_is_unchecked(api: AdminEndpoint) ->
     reply = put(api, {"key": "nova.conf:DEFAULT/debug", "value": True, "role": "compute"})
     (warning,) = (warning for warning in reply.json["warnings"] if warning["kind"] == "option-unchecked")
     assert ("`configdb-sync deploy --env 5`" in warning["message"], warning["nodes"]) == (True, ["2"])
+
+
+def test_response_says_that_the_globals_task_must_run(cloud: Cloud, tmp_path: Path) -> None:
+    """The command shows this in its list of the tasks that read the key, which the response lacks."""
+    cloud.rewrite(2, debug=False)
+    cloud.write(2, "globals", {"debug": False})
+    cloud.sync()
+    cloud.settings["manifests"] = str(write_modules(tmp_path / "modules", {"globals": "$debug = hiera('debug')"}))
+    with open_admin_endpoint(cloud.env.session) as api:
+        reply = put(api, {"key": "debug", "value": True, "node": 2})
+    assert "globals-input" in [warning["kind"] for warning in reply.json["warnings"]]
+    assert "must run" not in cloud.cli("override", "unset", "debug", "--node", 2).out
 
 
 def test_write_is_refused_during_a_sync_and_for_a_deleted_tenant(cloud: Cloud, api: AdminEndpoint) -> None:
