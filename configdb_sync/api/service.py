@@ -28,7 +28,7 @@ from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.file import OverridesFile
 from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file
-from configdb_sync.core.overrides.managed_rules import compute_version
+from configdb_sync.core.overrides.managed_rules import ManagedRules, compute_version, group_by_manager
 from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
 from configdb_sync.core.overrides.raw_documents import RawDocuments
 from configdb_sync.core.overrides.results import ApplyResult, OverrideStatus
@@ -251,6 +251,14 @@ class ServiceApi:
         skip_inspection = partial(build_failed_inspection, problem=_UNCHECKED_OPTION_REASON)
         cache_file = session.state.get_option_cache_file(environment_id)
         return check_and_change(change, skip_inspection, cache_file, can_inspect=False, dry_run=dry_run)
+
+    def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
+        """Return the rules of each tool or overrides file, by name. See ``group_by_manager`` (U46)."""
+        with open_view(self.environment(environment_id).session, environment_id) as view:
+            # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
+            inventory = replace(view.inventory, missing_ids=())
+            statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)
+            return group_by_manager(statuses, view.storage.read_rules(), view.now)
 
     def compute_rules_version(self, rules: Iterable[Rule]) -> str:
         """Return a digest of ``rules`` that does not reveal their values. It is the same in every server process."""

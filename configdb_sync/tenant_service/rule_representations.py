@@ -16,7 +16,7 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.overrides.export import build_entry
 from configdb_sync.core.overrides.file import Entry
 from configdb_sync.core.overrides.file_edit import describe_origin
-from configdb_sync.core.overrides.managed_rules import RuleState, is_deployed, summarize_state
+from configdb_sync.core.overrides.managed_rules import ManagedRules, RuleState
 from configdb_sync.core.overrides.results import ApplyResult, NodeStateOutput, OverrideStatus, ValueChange
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import Proposal
@@ -110,39 +110,38 @@ class RuleSetChange(RuleSetView, kw_only=True):
     warnings: list[RuleWarning]
 
 
-def build_list(environment_id: int, statuses_by_name: Mapping[str, Sequence[OverrideStatus]]) -> RuleSetList:
-    """Return the summaries of an environment's rule sets."""
+def build_list(environment_id: int, rule_sets: Mapping[str, ManagedRules]) -> RuleSetList:
+    """Return the summaries of an environment's rule sets. Sets without rules are omitted."""
     items = [
         RuleSetItem(
             name=name,
-            state=summarize_state(statuses),
-            rule_count=len(statuses),
+            state=managed.state,
+            rule_count=len(managed.statuses),
             links=SelfLink(self=f"{build_environment_url(environment_id)}/rules/{quote_path(name)}"),
         )
-        for name, statuses in statuses_by_name.items()
+        for name, managed in rule_sets.items()
+        if managed.statuses
     ]
     return RuleSetList(environment=environment_id, rule_sets=items)
 
 
-def build_view(environment_id: int, name: str, statuses: Sequence[OverrideStatus]) -> RuleSetView:
-    """Return a rule set, given the statuses of its rules."""
-    state = summarize_state(statuses)
-    synced_statuses = [status for status in statuses if summarize_state([status]) is RuleState.SYNCED]
+def build_view(environment_id: int, name: str, managed: ManagedRules) -> RuleSetView:
+    """Return a rule set with the status of each rule."""
     return RuleSetView(
         environment=environment_id,
         name=name,
-        state=state,
-        deployed=state is RuleState.SYNCED and all(map(is_deployed, synced_statuses)),
-        overrides=list(map(_build_item, statuses)),
+        state=managed.state,
+        deployed=managed.is_deployed,
+        overrides=list(map(_build_item, managed.statuses)),
     )
 
 
 def _build_item(status: OverrideStatus) -> RuleItem:
-    rule, output = status.override, status.to_output()
-    assert isinstance(rule, Rule)
+    managed, output = ManagedRules([status]), status.to_output()
+    (rule,) = managed.rules
     rule_status = RuleStatus(
-        state=summarize_state([status]),
-        deployed=is_deployed(status),
+        state=managed.state,
+        deployed=managed.is_deployed,
         states=output.states,
         author=rule.author,
         created_at=rule.created_at,

@@ -9,11 +9,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.overrides import managed_rules
 from configdb_sync.core.overrides.file import check_name, convert_document
-from configdb_sync.core.overrides.results import ApplyResult, OverrideStatus
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.managed_rules import ManagedRules
+from configdb_sync.core.overrides.rules import Change, Rule
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
 from configdb_sync.infrastructure.web.requests import compute_body_etag
 from configdb_sync.infrastructure.web.responses import ApiResponse
@@ -23,7 +22,6 @@ from configdb_sync.tenant_service.handlers import build_request_change_info
 from configdb_sync.tenant_service.messages import encode_body, read_json, reject_body, respond, respond_with_etag
 from configdb_sync.tenant_service.parameters import DeleteRulesQuery, PutRulesQuery
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import RegistryTransaction
@@ -31,27 +29,28 @@ from configdb_sync.tenants.rows import RegistryTransaction
 
 def list_rule_sets(request: Request[Query]) -> ApiResponse:
     """List the rule sets of an environment, including those that overrides files manage (U46)."""
-    body = encode_body(bodies.build_list(request.environment, _read_rule_sets(request)))
+    rule_sets = request.context.require_documents().read_rule_sets(request.environment)
+    body = encode_body(bodies.build_list(request.environment, rule_sets))
     return respond_with_etag(request, compute_body_etag(body), lambda: body)
 
 
 def show_rule_set(request: Request[Query]) -> ApiResponse:
     """Show a rule set with the state of each rule (U46)."""
-    statuses = _read_rule_sets(request).get(request.rule_set)
-    if statuses is None:
+    managed = _read_rule_set(request)
+    if not managed.statuses:
         raise _build_missing_error(request)
-    view = bodies.build_view(request.environment, request.rule_set, statuses)
-    return respond_with_etag(request, _compute_etag(request, statuses, view), lambda: encode_body(view))
+    view = bodies.build_view(request.environment, request.rule_set, managed)
+    return respond_with_etag(request, _compute_etag(request, managed.rules, view), lambda: encode_body(view))
 
 
 def put_rule_set(request: Request[PutRulesQuery]) -> ApiResponse:
     """Replace the rules of a set, in one change (U46)."""
     body = read_json(request)
-    if not isinstance(body, dict) or "overrides" not in body or not body.keys() <= {"overrides", "reason"}:
+    entries = body.get("overrides") if isinstance(body, dict) else None
+    if not isinstance(entries, list) or not body.keys() <= {"overrides", "reason"}:
         raise http_error(400, 'the body must be a JSON object with a list of "overrides" and an optional "reason"')
-    entries = body["overrides"]
     # A client may send back the entries that it has read.
-    for entry in entries if isinstance(entries, list) else ():
+    for entry in entries:
         if isinstance(entry, dict):
             entry.pop("status", None)
     return _apply(request, entries, body.get("reason"), force=request.query.force)
@@ -86,33 +85,33 @@ def _apply(
             check=check_current_rules,
         )
     if result.change is not None and not dry_run:
-        _add_audit_entry(request, result)
+        _add_audit_entry(request, result.change)
     if result.errors:
         message = "the rules were stored, but some nodes' effective data is outdated; repeat the request, or run a sync"
         raise http_error(503, message, ("Retry-After", "5")) from result.errors[0]
-    view = bodies.build_view(environment_id, name, result.statuses)
+    requested = ManagedRules(result.statuses, [State.PENDING] if result.value_changes else [])
+    # The result covers only this request, but an earlier removal may still be waiting for a sync.
+    view = bodies.build_view(environment_id, name, requested if dry_run else _read_rule_set(request))
     response = respond(bodies.build_change(view, result, dry_run=dry_run))
     if view.overrides and not dry_run:
-        response.set_etag(_compute_etag(request, result.statuses, view))
+        response.set_etag(_compute_etag(request, requested.rules, view))
     return response
 
 
-def _read_rule_sets(request: Request[Any]) -> dict[str, list[OverrideStatus]]:
-    statuses = request.context.require_documents().list_overrides(request.environment, expiring=None)
-    return managed_rules.group_by_manager(statuses)
+def _read_rule_set(request: Request[Any]) -> ManagedRules:
+    return request.context.require_documents().read_rule_sets(request.environment).get(request.rule_set, ManagedRules())
 
 
 def _build_missing_error(request: Request[Any]) -> HTTPError:
     return http_error(404, f"environment {request.environment} has no rule set {quote_value(request.rule_set)}")
 
 
-def _compute_etag(request: Request[Any], statuses: Sequence[OverrideStatus], view: bodies.RuleSetView) -> str:
+def _compute_etag(request: Request[Any], rules: Sequence[Rule], view: bodies.RuleSetView) -> str:
     """Return an ETag that consists of the version of the rules and a digest of the response, including the states.
 
     If-None-Match compares the whole ETag, so that a polling tool sees a new state. A write compares only the version,
     so that a sync does not make it fail.
     """
-    rules = [status.override for status in statuses if isinstance(status.override, Rule)]
     version = request.context.require_documents().compute_rules_version(rules)
     return f"{version}-{compute_body_etag(encode_body(view))[:20]}"
 
@@ -127,18 +126,18 @@ def _check_preconditions(request: Request[Any], rules: Sequence[Rule]) -> None:
         raise http_error(412, "the rule set does not satisfy If-Match or If-None-Match; read it again")
 
 
-def _add_audit_entry(request: Request[Any], result: ApplyResult) -> None:
-    """Record a change in the audit trail of the environment's home tenant. The entry contains no values (T15)."""
-    assert result.change is not None
-    registry, change = request.context.registry, result.change
+def _add_audit_entry(request: Request[Any], change: Change) -> None:
+    """Record a change in the audit trail of the environment's home tenant (T15).
+
+    The audit trail outlives a purge, so the keys and values are left to the history entry that it refers to.
+    """
+    registry = request.context.registry
     home_tenant = registry.find_home_tenant(request.environment)
     if home_tenant is None:
         return
-    keys = sorted({format_key(result.masker.mask_path(rule.key)) for rule in (*change.added, *change.removed)})
-    details = {"name": request.rule_set, "change": change.revision, "keys": keys[:MAX_AUDITED_NAMES]}
     path = ResourcePath(home_tenant.id, request.environment)
 
     def add_entry(transaction: RegistryTransaction) -> None:
-        transaction.add_audit_entry(path.tenant, path.relative, "rules", **details)
+        transaction.add_audit_entry(path.tenant, path.relative, "rules", name=request.rule_set, change=change.revision)
 
     registry.write(build_request_change_info(request), add_entry)

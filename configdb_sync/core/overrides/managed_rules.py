@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import hmac
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
-from configdb_sync.core.overrides.results import OverrideStatus
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
+from configdb_sync.core.overrides.rules import Rule, RuleSet
 from configdb_sync.core.overrides.tracking.states import NodeState, State
 
 
@@ -30,36 +32,93 @@ class RuleState(StrEnum):
     EXPIRED = "expired"
 
 
-def group_by_manager(statuses: Iterable[OverrideStatus]) -> dict[str, list[OverrideStatus]]:
-    """Return the statuses of the managed rules by manager name, sorted by name."""
-    statuses_by_name = defaultdict(list)
+@dataclass(frozen=True)
+class ManagedRules:
+    """The rules of one manager.
+
+    Attributes:
+        statuses: The status of each rule.
+        removals: The states of the manager's removed and expired rules on the nodes that still use their values.
+    """
+
+    statuses: Sequence[OverrideStatus] = ()
+    removals: Collection[State] = ()
+
+    @property
+    def rules(self) -> list[Rule]:
+        """The rules, including the expired ones."""
+        return [status.override for status in self.statuses if isinstance(status.override, Rule)]
+
+    @property
+    def state(self) -> RuleState:
+        """The state of the whole set. It is not ``synced`` until the removed values have left the nodes' files."""
+        states = {RuleState(state.value) for state in self.removals if state in {State.PENDING, State.BLOCKED}}
+        return _select_first_state(states.union(map(_summarize_rule, self.statuses)))
+
+    @property
+    def is_deployed(self) -> bool:
+        """Whether the set is synced, and its values and removals are known to be deployed on every node (U34)."""
+        node_states = {node_state.state for status in self.statuses for node_state in status.nodes.values()}
+        return self.state is RuleState.SYNCED and State.SYNCED not in node_states.union(self.removals)
+
+
+def group_by_manager(statuses: Sequence[OverrideStatus], rule_set: RuleSet, now: datetime) -> dict[str, ManagedRules]:
+    """Return the current and former managers' rules by manager name, sorted by name.
+
+    ``statuses`` must list all overrides, including the removed ones. A manager that has removed all of its rules has no
+    statuses.
+    """
+    statuses_by_name: dict[str, list[OverrideStatus]] = defaultdict(list)
     for status in statuses:
         if isinstance(status.override, Rule) and status.override.manager is not None:
             statuses_by_name[status.override.manager].append(status)
-    return dict(sorted(statuses_by_name.items()))
+
+    active_rules = {(rule.manager, rule.scope, rule.key) for rule in rule_set.rules if not rule.is_expired(now)}
+    removed_keys: dict[str, set[KeyPath]] = defaultdict(set)
+    for rule in (*rule_set.rules, *rule_set.former_rules):
+        if rule.manager is not None and (rule.manager, rule.scope, rule.key) not in active_rules:
+            removed_keys[rule.manager].add(rule.key)
+
+    return {
+        name: ManagedRules(statuses_by_name[name], set(_iter_removal_states(statuses, removed_keys[name])))
+        for name in sorted({*statuses_by_name, *removed_keys})
+    }
 
 
-def summarize_state(statuses: Iterable[OverrideStatus]) -> RuleState:
-    """Return the state of one or more rules. Rules that apply to no node are ``unused``."""
-    states: set[RuleState] = set()
+def _iter_removal_states(statuses: Iterable[OverrideStatus], removed_keys: Collection[KeyPath]) -> Iterator[State]:
     for status in statuses:
-        states.update([RuleState.EXPIRED] if status.is_expired else map(_convert_state, status.nodes.values()))
-    return next((state for state in RuleState if state in states), RuleState.UNUSED)
+        if status.key in removed_keys:
+            states = {node_state.state for node_state in status.nodes.values()}
+            # If a removal uncovers another override, the node keeps the old value while that override is pending.
+            yield from states if isinstance(status.override, RemovedOverride) else states & {State.PENDING}
+
+
+def _summarize_rule(status: OverrideStatus) -> RuleState:
+    if status.is_expired:
+        return RuleState.EXPIRED
+    states = set(map(_convert_state, status.nodes.values()))
+    # A more specific override is an intended exception, unless other owners leave the rule without any node.
+    if not status.has_effect and any(_is_shadowed_by_other_owner(status, state) for state in status.nodes.values()):
+        states.add(RuleState.SHADOWED)
+    return _select_first_state(states)
+
+
+def _is_shadowed_by_other_owner(status: OverrideStatus, node_state: NodeState) -> bool:
+    rule, winner = status.override, node_state.winner
+    is_own_rule = isinstance(rule, Rule) and isinstance(winner, Rule) and winner.manager == rule.manager
+    return winner is not None and not is_own_rule
 
 
 def _convert_state(node_state: NodeState) -> RuleState:
     if node_state.state in {State.SYNCED, State.DEPLOYED}:
         return RuleState.SYNCED
-    if node_state.is_problem:
+    if node_state.is_problem or node_state.state is State.PENDING:
         return RuleState(node_state.state.value)
-    # A node that has a more specific override is an intended exception, and does not hold up the rule.
-    return RuleState.UNUSED if node_state.winner is not None else RuleState.PENDING
+    return RuleState.UNUSED
 
 
-def is_deployed(status: OverrideStatus) -> bool:
-    """Return whether a rule is synced, and is known to be deployed on every node that has its value (U34)."""
-    has_undeployed_node = any(node_state.state is State.SYNCED for node_state in status.nodes.values())
-    return summarize_state([status]) is RuleState.SYNCED and not has_undeployed_node
+def _select_first_state(states: Collection[RuleState]) -> RuleState:
+    return next((state for state in RuleState if state in states), RuleState.UNUSED)
 
 
 def compute_version(rules: Iterable[Rule], now: datetime, secret_key: bytes) -> str:

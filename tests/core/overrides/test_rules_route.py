@@ -12,6 +12,7 @@ import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.core.overrides.editor import OverrideEditor
+from configdb_sync.core.overrides.file import parse_file
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.errors import UnavailableError
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
@@ -75,7 +76,7 @@ def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud
     (change,) = read_rules(cloud).history
     assert (change.author, change.reason, len(change.added)) == ("anonymous", "ticket 7", 2)
     (entry,) = list_audit_entries(api)
-    assert entry["details"] == {"name": "ansible", "change": 1, "keys": ["nova.port", "workers"]}
+    assert entry["details"] == {"name": "ansible", "change": 1}
 
 
 def test_lookup_names_the_author_of_the_rule_that_wins(cloud: Cloud, api: AdminEndpoint) -> None:
@@ -126,7 +127,7 @@ INVALID_BODIES: list[tuple[object, str]] = [
     ({"overrides": [WORKERS | {"key": "uid"}]}, "identifies the node"),
     ({"overrides": [PORT], "reason": 7}, "reason must be a string"),
     ({"overrides": [PORT], "name": "other"}, "the body must be"),
-    ({"overrides": None}, "array"),
+    ({"overrides": None}, "the body must be"),
     ({}, "the body must be"),
     (None, "the body must be"),
 ]
@@ -212,6 +213,69 @@ def test_set_is_synced_only_when_every_node_has_its_values(cloud: Cloud, api: Ad
     assert [entry["status"]["state"] for entry in rule_set["overrides"]] == ["synced", "unused"]
     cloud.put_overrides(2, "astute", {"workers": 6})
     assert api.get(URL).json["state"] == "blocked"
+
+
+def read_state(api: AdminEndpoint) -> str:
+    (summary,) = api.get("/environments/5/rules").json["rule_sets"]
+    assert summary["state"] == api.get(URL).json["state"]
+    return str(summary["state"])
+
+
+SMALLER_SETS = {
+    "rule removed": [PORT],
+    "scope narrowed": [PORT, {"key": "workers", "value": 4, "role": "compute"}],
+    "expiry moved into the past": [PORT, WORKERS | {"until": "2020-01-01"}],
+}
+
+
+@pytest.mark.parametrize(
+    ("change", "uncovers_rule"), [*((change, False) for change in SMALLER_SETS), ("rule removed", True)]
+)
+def test_set_is_pending_until_a_removed_value_has_left_the_files(
+    cloud: Cloud, api: AdminEndpoint, change: str, uncovers_rule: bool
+) -> None:
+    put(api, PORT, WORKERS | {"until": "2099-01-01"})
+    if uncovers_rule:
+        cloud.env.overrides.apply(
+            parse_file("{version: 1, name: git, overrides: [{key: workers, value: 3, all: true}]}")
+        )
+    cloud.sync()
+    entries = SMALLER_SETS[change]
+    replies = [put(api, *entries, url=f"{URL}?dry_run=true"), put(api, *entries), put(api, *entries), api.get(URL)]
+    assert [reply.json["state"] for reply in replies] == ["pending"] * 4
+    assert replies[1].etag == replies[3].etag
+    cloud.sync()
+    assert api.get(URL).json["state"] == "synced"
+    assert api("DELETE", URL).json["state"] == "pending"
+
+
+def test_set_is_pending_until_an_expired_value_has_left_the_files(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, PORT, WORKERS | {"until": (cloud.clock.now() + timedelta(hours=1)).isoformat()})
+    cloud.sync()
+    cloud.clock.advance(timedelta(hours=2).total_seconds())
+    assert read_state(api) == "pending"
+    cloud.sync()
+    assert read_state(api) == "synced"
+
+
+def test_set_is_shadowed_if_another_owner_leaves_a_rule_without_a_node(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, PORT, PORT | {"role": None, "node": 2, "value": 9}, WORKERS)
+    cloud.sync()
+    assert read_state(api) == "synced"
+    cloud.env.overrides.set("workers", 5, all_nodes=True, duration="8h")
+    cloud.sync()
+    assert read_state(api) == "shadowed"
+
+
+def test_offline_node_delays_a_set_only_if_it_lacks_a_value(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, WORKERS)
+    cloud.sync()
+    cloud.remove_node(2)
+    cloud.sync()
+    assert read_state(api) == "synced"
+    put(api, WORKERS | {"value": 5})
+    cloud.sync()
+    assert read_state(api) == "pending"
 
 
 def test_secrets_are_masked_and_marked_in_every_response(cloud: Cloud, api: AdminEndpoint) -> None:
