@@ -24,6 +24,7 @@ from configdb_sync.core.overrides import validation
 from configdb_sync.core.overrides.attempts import FAILURE_ACTION, AttemptEditor
 from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.mapping_warnings import find_rule_mapping_warnings
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
 from configdb_sync.core.overrides.rendering import Rendering, render
@@ -302,6 +303,10 @@ class OverrideEditor(OverrideView):
         result = ChangeResult(None, (), (), {}, self.base_masker)
         if request.needs_preview:
             result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
+            warnings = dict(result.warnings)
+            for rule in change.without_takeovers().added:
+                warnings.update(find_rule_mapping_warnings(rule, node_data, result.masker))
+            result = replace(result, warnings=warnings)
         result = replace(
             result,
             change=history_entry,

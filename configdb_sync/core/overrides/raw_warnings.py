@@ -8,24 +8,30 @@ This module performs no I/O.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker, contains_mask
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.model import VALUES, DocumentEdit
-from configdb_sync.core.inventory.keys import get_value, iter_leaves
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.mapping_warnings import (
+    NodeWarnings,
+    compare_with_base_values,
+    format_masked_keys,
+    iter_missing_paths,
+)
 from configdb_sync.core.overrides.node_data import NodeData, RawOverride
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.core.overrides.rules import Scope
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 
 Warnings: TypeAlias = Mapping[OverrideWarning, list[str]]
 """Warnings, each mapped to the IDs of the affected nodes."""
-_NodeWarnings: TypeAlias = Iterator[tuple[OverrideWarning, list[str]]]
 
 _KINDS_AVOIDED_BY_RULES = frozenset(
     {WarningKind.DROPPED, WarningKind.FROZEN, WarningKind.OVERWRITTEN, WarningKind.NO_EFFECT, WarningKind.LITERAL_KEY}
@@ -43,10 +49,11 @@ def find_edit_warnings(edits: Sequence[DocumentEdit], nodes: Sequence[NodeData],
     found: list[tuple[OverrideWarning, list[str]]] = []
     masker, nodes_by_id = preview.masker, {data.node.id: data for data in nodes}
     for status in preview.statuses:
-        if isinstance(status.override, RawOverride):
+        if isinstance(override := status.override, RawOverride):
             # Even if another file shadows the override, it is written to its own file, where `globals` may read it.
             reached = [nodes_by_id[node_id] for node_id, state in status.nodes.items() if state.winner is None]
-            found += _compare_with_base_values(status.override, reached, masker)
+            base_values = ((data.node.id, _find_base_block(data, override)) for data in reached)
+            found += compare_with_base_values(override, _describe_raw_override(override, masker), base_values, masker)
     for edit in edits:
         found += _find_replaced_keys(edit, masker)
         found += _find_placeholders(edit, masker)
@@ -69,44 +76,18 @@ def format_warnings(warnings: Warnings, how_to_set_rule: str) -> list[str]:
     node_ids: dict[tuple[WarningKind, str], dict[str, None]] = defaultdict(dict)
     for warning, ids in warnings.items():
         node_ids[warning.kind, warning.message] |= dict.fromkeys(ids)
+    kinds_avoided_by_rules = _KINDS_AVOIDED_BY_RULES - {item.kind for item in warnings if isinstance(item.scope, Scope)}
     first_lines: dict[WarningKind, str] = {}
     other_lines = []
     for (kind, message), unique_ids in node_ids.items():
         line = f"{message} ({format_node_ids(list(unique_ids))})" if unique_ids else message
         if kind in first_lines:
             other_lines.append(line)
-        elif kind in _KINDS_AVOIDED_BY_RULES:
+        elif kind in kinds_avoided_by_rules:
             first_lines[kind] = f"{line}. A rule avoids this: use {how_to_set_rule}"
         else:
             first_lines[kind] = line
     return [*first_lines.values(), *other_lines]
-
-
-def _compare_with_base_values(override: RawOverride, nodes: Iterable[NodeData], masker: Masker) -> _NodeWarnings:
-    """Yield warnings if a raw override lacks nested keys that the nodes have, or contains copies of their values."""
-    dropped: dict[KeyPath, None] = {}
-    frozen: dict[KeyPath, None] = {}
-    dropping_ids, freezing_ids = [], []
-    leaves = list(iter_leaves(override.value)) if isinstance(override.value, dict) else []
-    for data in nodes:
-        base = _find_base_block(data, override)
-        if not isinstance(base, dict):
-            continue
-        if paths := list(_iter_missing_paths(base, override.value)):
-            dropped |= dict.fromkeys(paths)
-            dropping_ids.append(data.node.id)
-        if paths := [path for path, leaf in leaves if path and is_json_equal(leaf, get_value(base, path))]:
-            frozen |= dict.fromkeys(paths)
-            freezing_ids.append(data.node.id)
-    subject = _describe_raw_override(override, masker)
-    if dropped:
-        names = _format_keys(((*override.key, *path) for path in dropped), masker)
-        message = f"{subject} replaces the entire top-level key, so it drops {names}"
-        yield OverrideWarning(WarningKind.DROPPED, override.key, message), dropping_ids
-    if frozen:
-        names = _format_keys(((*override.key, *path) for path in frozen), masker)
-        message = f"{subject} freezes copies of Fuel's values, which no longer follow changes in Fuel: {names}"
-        yield OverrideWarning(WarningKind.FROZEN, override.key, message), freezing_ids
 
 
 def _find_base_block(data: NodeData, override: RawOverride) -> JsonOrAbsent:
@@ -119,37 +100,29 @@ def _find_base_block(data: NodeData, override: RawOverride) -> JsonOrAbsent:
     return next((data.values[name][key] for name in sources if key in data.values.get(name, {})), ABSENT)
 
 
-def _iter_missing_paths(old: JsonOrAbsent, new: JsonOrAbsent) -> Iterator[KeyPath]:
-    """Yield the keys that are in ``old`` but not in ``new``, even if ``new`` replaces a mapping with a scalar."""
-    for path in find_changed_paths(old, new):
-        old_value = get_value(old, path)
-        if get_value(new, path) is ABSENT:
-            yield path
-        elif isinstance(old_value, dict):
-            yield from ((*path, name) for name in old_value)
-
-
-def _find_replaced_keys(edit: DocumentEdit, masker: Masker) -> _NodeWarnings:
+def _find_replaced_keys(edit: DocumentEdit, masker: Masker) -> NodeWarnings:
     """Yield a warning if an edit sets some keys and removes others. An edit that only removes keys is deliberate."""
     if all(get_value(edit.after, path) is ABSENT for path in edit.changed_keys):
         return
     if edit.kind == VALUES:
-        removed = list(_iter_missing_paths(edit.before, edit.after))
+        removed = list(iter_missing_paths(edit.before, edit.after))
     else:
         removed = [(key,) for key in edit.before if key not in edit.after]
     if removed:
-        message = f"the write also removes {_format_keys(removed, masker)} from {_describe_document(edit)}"
+        message = f"the write also removes {format_masked_keys(removed, masker)} from {_describe_document(edit)}"
         yield OverrideWarning(WarningKind.DROPPED, removed[0], message), []
 
 
-def _find_placeholders(edit: DocumentEdit, masker: Masker) -> _NodeWarnings:
+def _find_placeholders(edit: DocumentEdit, masker: Masker) -> NodeWarnings:
     """Yield a warning if an edit stores a masked value. The commands reject such a value, but tuning-box does not."""
     if paths := [path for path in edit.changed_keys if contains_mask(get_value(edit.after, path))]:
-        message = f"the placeholder of a masked secret was stored in {_format_keys(paths, masker)}; send the real value"
+        message = (
+            f"the placeholder of a masked secret was stored in {format_masked_keys(paths, masker)}; send the real value"
+        )
         yield OverrideWarning(WarningKind.PLACEHOLDER, paths[0], message), []
 
 
-def _find_ineffective_values(edit: DocumentEdit, nodes: Iterable[NodeData], masker: Masker) -> _NodeWarnings:
+def _find_ineffective_values(edit: DocumentEdit, nodes: Iterable[NodeData], masker: Masker) -> NodeWarnings:
     """Yield warnings if edited values are hidden from the nodes, or will be replaced by the next sync."""
     address, changed_keys = edit.address, edit.changed_keys
     if address.innermost and changed_keys:
@@ -165,12 +138,12 @@ def _find_ineffective_values(edit: DocumentEdit, nodes: Iterable[NodeData], mask
                 hidden |= dict.fromkeys(paths)
                 node_ids.append(data.node.id)
     if hidden:
-        names = _format_keys(hidden, masker)
+        names = format_masked_keys(hidden, masker)
         message = f"an override or a more specific level shadows {names} in {_describe_document(edit)}"
         yield OverrideWarning(WarningKind.SHADOWED, next(iter(hidden)), message), node_ids
 
 
-def _describe_states(status: OverrideStatus, masker: Masker) -> _NodeWarnings:
+def _describe_states(status: OverrideStatus, masker: Masker) -> NodeWarnings:
     """Yield a warning for each state in which a raw override or a rule on the same key does not reach a node."""
     override = status.override
     is_raw = isinstance(override, RawOverride)
@@ -190,13 +163,8 @@ def _describe_states(status: OverrideStatus, masker: Masker) -> _NodeWarnings:
 
 def _describe_raw_override(override: RawOverride, masker: Masker) -> str:
     # The level is omitted, so that the same override on many nodes needs only one line.
-    return f"the raw override of {_format_keys([override.key], masker)} in {override.address.data_source}"
+    return f"the raw override of {format_masked_keys([override.key], masker)} in {override.address.data_source}"
 
 
 def _describe_document(edit: DocumentEdit) -> str:
     return f"the {edit.kind} of {edit.address.data_source} at {edit.address.level_text}"
-
-
-def _format_keys(keys: Iterable[KeyPath], masker: Masker) -> str:
-    # Somebody may have pasted a whole KEY=VALUE as a name, and the value may be a password.
-    return format_names(format_key(masker.mask_path([name.partition("=")[0] for name in key])) for key in keys)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import timedelta
@@ -286,6 +287,28 @@ def test_secrets_are_masked_and_marked_in_every_response(cloud: Cloud, api: Admi
     assert not any(b"CANARY" in reply.body for reply in replies)
     assert replies[2].json["masked"] == ["/overrides/0/value"]
     assert "masked" not in put(api, PORT).json
+
+
+@pytest.mark.parametrize(
+    ("value", "kinds"),
+    [
+        ({"port": 8}, ["dropped"]),
+        ({"port": 8, "db_password": "old"}, ["frozen"]),
+        ({"port": 8, "db_password": "x"}, []),
+    ],
+)
+def test_mapping_that_drops_or_freezes_fuels_values_gets_a_warning(
+    cloud: Cloud, api: AdminEndpoint, tmp_path: Path, value: dict[str, Any], kinds: list[str]
+) -> None:
+    """A tool that is told to use a rule may send the body of its raw write."""
+    entry = {"key": "nova", "value": value, "role": "compute"}
+    (file := tmp_path / "overrides.yaml").write_text(json.dumps({"version": 1, "name": "git", "overrides": [entry]}))
+    printed = cloud.cli("override", "apply", file, "--dry-run").out
+    warnings = put(api, entry).json["warnings"]
+    warnings = [warning for warning in warnings if warning["kind"] != "globals-input"]
+    assert [(warning["kind"], warning["nodes"]) for warning in warnings] == [(kind, ["2"]) for kind in kinds]
+    assert all("nova.db_password" in warning["message"] and warning["message"] in printed for warning in warnings)
+    assert "A rule avoids this" not in printed
 
 
 def test_response_says_that_a_service_option_is_unchecked(api: AdminEndpoint) -> None:
