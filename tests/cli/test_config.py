@@ -105,10 +105,10 @@ def test_removing_all_overrides_requires_the_all_keys_option(run_command: Config
 def test_set_at_a_node_suggests_override(run_command: ConfigDBCommands) -> None:
     result = run_command("config set", "--key", "block.x", "--value", "5", "--type", "int")
     assert "set: block.x" in result.stdout
-    assert "configdb-sync override" in result.stderr
+    assert "configdb-sync override" in result.stdout
     assert json.loads(run_command("config get", "--values", "--key", "block").stdout) == {"x": 5, "y": [1, 2]}
     root_result = run_command("config set", "--key", "new.deep", "--value", "v", "--type", "str", node=None)
-    assert root_result.stderr == ""
+    assert "Warning" not in root_result.output
     assert json.loads(run_command("config get", "--values", node=None).stdout) == {
         "debug": True,
         "region": "é",

@@ -125,7 +125,8 @@ def test_servers_report_a_full_disk_and_recover(
 
         def write_to_both() -> set[tuple[int, bool]]:
             first = requests.put(configdb_url, json={"banner": os.urandom(20000).hex()}, timeout=60)
-            second = tenants.put(tenant_url, json={"banner": os.urandom(20000).hex()})
+            rule = {"key": "motd", "value": os.urandom(20000).hex(), "all": True, "new_key": True}
+            second = tenants.put("/environments/5/rules/tool", json={"overrides": [rule]})
             return {(first.status_code, "full disk" in first.text), (second.status, b"full disk" in second.body)}
 
         def read_health() -> tuple[str, str]:
@@ -139,7 +140,7 @@ def test_servers_report_a_full_disk_and_recover(
         assert read_health() == ("disk-full", "ok" if full_storage == "configdb" else "disk-full")
         assert "full disk" in " ".join(cloud.cli("doctor").out.split())
         (disk / "filler").unlink()
-        assert write_to_both() == {(204, False)}
+        assert write_to_both() == {(204, False), (200, False)}
         assert read_health() == ("ok", "ok")
 
 

@@ -148,7 +148,7 @@ def test_status_changes_from_build_to_error_after_a_run_is_killed(
         assert api.get(url_for("admin")).json["status"] == "ACTIVE"
 
 
-def test_values_are_read_and_overridden_through_the_tenants_url(
+def test_values_at_the_tenants_url_follow_a_tools_rule(
     cli: CommandLine, cloud_dir: Path, registry: Registry
 ) -> None:
     assert sync(cli, cloud_dir) == 0
@@ -168,15 +168,13 @@ def test_values_are_read_and_overridden_through_the_tenants_url(
         assert user.put(url, json={"debug": True}).status == 405
         assert user.get(f"{url_for('admin', ENVIRONMENT_ID, 'globals')}?level=nodes=2").status == 404
         assert api.get(f"{url_for('b', ENVIRONMENT_ID, 'globals')}?level=nodes=2").status == 200
-        assert api.put(url, 'If-Match: "x"', json={"fresh": 1}).status == 412
-        assert api.put(url, f"If-Match: {response.etag}", json={"fresh": 1}).status == 204
+        assert api.put(url, f"If-Match: {response.etag}", json={"fresh": 1}).status == 405
+        rule = {"key": "fresh", "value": 1, "node": 2, "data_source": "astute", "new_key": True}
+        assert api.put(f"/environments/{ENVIRONMENT_ID}/rules/tool", json={"overrides": [rule]}).status == 200
         assert api.get(url).json["effective"]["fresh"] == 1
         entry = api.get(f"{url_for('admin')}/audit?limit=1").json["entries"][0]
-        assert (entry["action"], entry["path"]) == ("override", f"environments/{ENVIRONMENT_ID}/resources/astute")
-        assert entry["details"] == {"keys": ["fresh"], "level": {"nodes": "2"}}
+        assert (entry["action"], entry["path"]) == ("rules", f"environments/{ENVIRONMENT_ID}")
         assert api.get(url).etag != response.etag
-        assert (api.put(url, json=[]).status, api.put(url, json="x").status) == (400, 400)
-        assert api.put(url_for("admin", ENVIRONMENT_ID, "astute"), json={}).status == 400
         assert api.put(url_for("admin", ENVIRONMENT_ID), json={}).status == 405
         for level, status in (("x", 400), ("unknown=1", 404)):
             assert api.get(f"{url_for('admin', ENVIRONMENT_ID, 'astute')}?level={level}").status == status

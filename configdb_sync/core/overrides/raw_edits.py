@@ -115,6 +115,9 @@ def set_keys(
         if source is None:
             source = _find_common_source(documents, node_data, key)
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
+        if kind == OVERRIDES and len(key) > 1 and not node_data:
+            # Otherwise, the warnings name the frozen keys, which they find by comparing with each node's values.
+            notes.append(f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen.")
         for levels in level_paths:
             address = documents.locate(levels, source)
             replaced_values = _find_values_to_replace(documents, node_data, levels, source, key, new_key=new_key)

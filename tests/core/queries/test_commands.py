@@ -66,6 +66,7 @@ def test_explanation_lists_all_documents_with_the_key(synced_cli: CommandLine) -
         assert result.code == ExitCode.OK
     explanation = synced_cli("lookup", "debug", "--node", "node-1.example.com", "--explain", "-f", "json").json
     assert (explanation["exists"], explanation["value"], explanation["data_source"]) == (True, True, "globals")
+    assert [layer.pop("change") is not None for layer in explanation["layers"]] == [True, False, True, False]
     fields = ("data_source", "level", "kind", "outcome", "value")
     assert all(tuple(layer) == fields for layer in explanation["layers"])
     assert [tuple(layer.values()) for layer in explanation["layers"]] == [

@@ -14,6 +14,7 @@ from configdb_sync.infrastructure.web.access import TokenAccess
 from configdb_sync.infrastructure.web.errors import HTTPError
 from configdb_sync.infrastructure.web.requests import get_client_address
 from configdb_sync.tenant_service import routes as tenant_routes
+from configdb_sync.tenant_service.parameters import find_repeatable_fields
 from tests.support import configdb_server
 from tests.tenants.support import EXAMPLE_VARIABLES, Api, run_tenant_service
 
@@ -97,7 +98,7 @@ def test_configdb_rejects_repeated_parameters(configdb: configdb_server.Api) -> 
 @pytest.mark.slow
 def test_tenant_service_rejects_repeated_parameters(tenant_api: Api) -> None:
     for route in tenant_routes.ROUTES:
-        for name in route.query.__struct_fields__:
+        for name in sorted({*route.query.__struct_fields__} - find_repeatable_fields(route.query)):
             reply = tenant_api(route.method, f"{route.path.format(**EXAMPLE_VARIABLES)}?{name}=1&{name}=2")
             assert (reply.status, b"more than once" in reply.body) == (400, True), (route.path, name)
 
