@@ -266,7 +266,6 @@ class Overrides:
             new_node=new_node,
             change_type=change_type,
             replace_damaged=force,
-            adopt_equal_rules=True,
         )
 
         def change(editor: OverrideEditor) -> ApplyResult:

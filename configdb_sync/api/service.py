@@ -242,7 +242,7 @@ class ServiceApi:
             SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
         session = replace(self._limit_lock_wait(), author=author, run_id=run)
-        options = ApplyOptions(prune=True, force=force, reason=reason, check=check)
+        options = ApplyOptions(prune=True, force=force, reason=reason, strict_ownership=True, check=check)
 
         def change(*, dry_run: bool) -> ApplyResult:
             with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:

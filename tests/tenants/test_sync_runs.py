@@ -148,9 +148,7 @@ def test_status_changes_from_build_to_error_after_a_run_is_killed(
         assert api.get(url_for("admin")).json["status"] == "ACTIVE"
 
 
-def test_values_at_the_tenants_url_follow_a_tools_rule(
-    cli: CommandLine, cloud_dir: Path, registry: Registry
-) -> None:
+def test_values_at_the_tenants_url_follow_a_tools_rule(cli: CommandLine, cloud_dir: Path, registry: Registry) -> None:
     assert sync(cli, cloud_dir) == 0
     registry.create(create_change_info(), "b")
     registry.move(create_change_info(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")

@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import partial
 from pathlib import Path
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
@@ -34,7 +33,7 @@ from configdb_sync.core.overrides.file import (
 from configdb_sync.core.overrides.file_edit import FileEdit
 from configdb_sync.core.overrides.openstack_config import list_superseded_keys
 from configdb_sync.core.overrides.results import ApplyResult
-from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rules import NO_RULES, Change, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import restore_spelling
 from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
 from configdb_sync.core.overrides.view import OverrideView
@@ -47,7 +46,7 @@ class ApplyOptions:
 
     Attributes:
         replace_damaged: Replace the rules document if it is damaged, which discards the rules of all other owners.
-        adopt_equal_rules: Take over another owner's rule without ``force`` if the value stays the same.
+        strict_ownership: Require ``force`` to take over or cover another owner's rule, even with the same value.
         check: Called with the rules that the file currently manages. It may raise an exception to reject the change.
         resolved_values: A cache of each entry's value by entry index. It is needed because a dry run precedes the real
             change, and a referenced file may be a pipe that can only be read once.
@@ -63,7 +62,7 @@ class ApplyOptions:
     new_node: bool = False
     change_type: bool = False
     replace_damaged: bool = False
-    adopt_equal_rules: bool = False
+    strict_ownership: bool = False
     check: Callable[[Sequence[Rule]], None] = lambda _rules: None
     resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
 
@@ -105,10 +104,12 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
         options.check([rule for rule in rule_set.rules if rule.manager == file.content.name])
         return file_edit.apply(rule_set, prune=options.prune)
 
+    def check_takeovers(change: Change) -> None:
+        if not options.force:
+            file_edit.check_takeovers(old_rule_set, change, is_strict=options.strict_ownership)
+
     raw_addresses = editor.storage.list_raw_addresses(editor.inventory) if file.content.complete else ()
-    request = ChangeRequest("apply", apply_to_rules, options.reason, replace_damaged=options.replace_damaged)
-    if not options.force:
-        request = replace(request, check=partial(file_edit.check_takeovers, allow_equal=options.adopt_equal_rules))
+    request = ChangeRequest("apply", apply_to_rules, options.reason, check_takeovers, options.replace_damaged)
     result = editor.change(request)
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)

@@ -12,6 +12,7 @@ from datetime import datetime
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.rules import Change, Rule, RuleID, RuleSet
 from configdb_sync.core.overrides.validation import Proposal
 from configdb_sync.errors import SettingsError
@@ -22,13 +23,13 @@ class TakeoverError(SettingsError):
 
 
 def describe_manager(rule: Rule) -> str:
-    """Return a noun phrase for a rule's owner: its overrides file, or its author if no file manages it."""
-    return f"the file {rule.manager!r}" if rule.manager else rule.author
+    """Return a noun phrase for a rule's owner: its overrides file or rule set, or else its author."""
+    return f"the file or rule set {rule.manager!r}" if rule.manager else rule.author
 
 
 def describe_origin(rule: Rule) -> str:
-    """Return where a rule was set (an overrides file or the command line), as a noun phrase."""
-    return f"the file {rule.manager}" if rule.manager else "the command line"
+    """Return where a rule was set (an overrides file, a rule set or the command line), as a noun phrase."""
+    return f"the file or rule set {rule.manager}" if rule.manager else "the command line"
 
 
 @dataclass(frozen=True)
@@ -99,27 +100,38 @@ class FileEdit:
         """
         return tuple(rule for rule in change.removed if rule.manager != self.name)
 
-    def check_takeovers(self, change: Change, *, allow_equal: bool) -> None:
+    def check_takeovers(self, current: RuleSet, change: Change, *, is_strict: bool) -> None:
         """Raise ``TakeoverError`` if the file replaces an active rule that it does not manage.
 
-        With ``allow_equal``, the file may take over a rule whose value and data source stay the same.
+        Unless ``is_strict``, the file may take over a rule whose value and data source stay the same. It may also cover
+        a rule in the same scope, with a temporary rule or with a rule for a nested key.
         """
         added_rules = {rule.id: rule for rule in change.added}
 
         def is_allowed(rule: Rule) -> bool:
             new_rule = added_rules[rule.id]
             is_equal = is_json_equal(rule.target, new_rule.target) and rule.data_source == new_rule.data_source
-            return rule.is_expired(self.now) or (allow_equal and is_equal)
+            return rule.is_expired(self.now) or (is_equal and not is_strict)
 
-        conflicts = [
-            f"{rule} (set by {describe_manager(rule)})" for rule in self.find_taken_over(change) if not is_allowed(rule)
-        ]
-        if conflicts:
-            effect = "change the value or data source of" if allow_equal else "take over"
+        protected_rules = [rule for rule in self.find_taken_over(change) if not is_allowed(rule)]
+        protected_rules += self._find_covered(current, change) if is_strict else ()
+        if conflicts := [f"{rule} (set by {describe_manager(rule)})" for rule in protected_rules]:
+            effect = "replace" if is_strict else "change the value or data source of"
             raise TakeoverError(
                 f"{self.name!r} would {effect} {format_names(conflicts)}",
                 hint="use `force` to replace the existing rules, and `dry_run` to preview the change",
             )
+
+    def _find_covered(self, current: RuleSet, change: Change) -> list[Rule]:
+        """Return other owners' rules that remain, but lose all or part of their value to a new rule in their scope."""
+        own_ids = {rule.id for rule in current.rules if rule.manager == self.name}
+        new_rules = [rule for rule in change.added if rule.id not in own_ids]
+
+        def covers(new_rule: Rule, rule: Rule) -> bool:
+            is_related = new_rule.scope == rule.scope and is_overlapping(new_rule.key, rule.key)
+            return is_related and new_rule.precedence > rule.precedence
+
+        return [rule for rule in self.find_unmanaged(current) if any(covers(new_rule, rule) for new_rule in new_rules)]
 
     def _expire_if_entry_expired(self, rule: Rule) -> Rule:
         """Expire one of the file's rules if its ``until`` was moved into the past."""

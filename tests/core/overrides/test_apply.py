@@ -51,7 +51,7 @@ def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None
     cloud.env.overrides.apply(write_overrides_file(cloud, WORKERS))
     assert sync_and_read_workers(cloud) == [4, 4]
     assert (
-        "taken over from the file a"
+        "taken over from the file or rule set a"
         in cloud.cli("override", "apply", write_overrides_file(cloud, WORKERS, name="b")).out
     )
     assert sync_and_read_workers(cloud) == [4, 4]
@@ -351,7 +351,7 @@ def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: C
     rules = read_rules(cloud)
     result = cloud.cli(*arguments, "--format", "json")
     assert (result.code, len(result.json["unmanaged"]), read_rules(cloud)) == (code, 3, rules)
-    assert "does not declare the rule on nova.port for role compute (set by the file 'b'" in result.err
+    assert "does not declare the rule on nova.port for role compute (set by the file or rule set 'b'" in result.err
     assert "temporary rule on workers for node 1, the rule on nova.db_password for node 2 (set by alice" in result.err
     assert "hunter2" not in result.out + result.err
 

@@ -170,6 +170,24 @@ def test_rule_of_another_owner_is_taken_over_only_by_force(cloud: Cloud, api: Ad
     ]
 
 
+@pytest.mark.parametrize(
+    ("entry", "status"),
+    [
+        (PORT | {"key": "nova", "value": {"port": 8}, "until": "2099-01-01"}, 409),
+        (PORT, 409),
+        (PORT | {"role": None, "node": 2}, 200),
+    ],
+    ids=["temporary", "nested key", "narrower scope"],
+)
+def test_rule_of_another_owner_is_covered_in_its_scope_only_by_force(
+    cloud: Cloud, api: AdminEndpoint, entry: dict[str, Any], status: int
+) -> None:
+    cloud.env.overrides.set("nova", {"port": 3}, role="compute")
+    assert put(api, entry).status == status
+    assert put(api, entry, url=f"{URL}?force=true").status == 200
+    assert put(api, entry | {"reason": "a later change needs no force"}).status == 200
+
+
 def test_expired_rule_has_no_owner_to_protect(cloud: Cloud, api: AdminEndpoint) -> None:
     cloud.env.overrides.set("workers", 3, all_nodes=True, duration="1h")
     cloud.clock.advance(timedelta(hours=2).total_seconds())

@@ -83,7 +83,7 @@ def test_only_the_changed_rule_of_a_file_is_listed(cloud: Cloud, exported: Path)
 def test_setting_the_value_of_a_file_only_takes_the_rule_back(cloud: Cloud, exported: Path) -> None:
     cloud.env.overrides.apply(exported)
     output = cloud.cli("override", "set", "workers=7200", "--all", "--reason", "ticket").out
-    assert output.startswith("Unchanged: workers = 7200 for all nodes\n  taken over from the file cloud\n")
+    assert output.startswith("Unchanged: workers = 7200 for all nodes\n  taken over from the file or rule set cloud\n")
 
 
 @pytest.mark.slow
