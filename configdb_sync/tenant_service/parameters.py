@@ -86,6 +86,7 @@ _INTEGER = re.compile("[0-9]{1,1000}")
 _INTEGER_TYPES = (Limit | None, NumberMarker | None)
 _BOOLEANS = {"true": True, "false": False, "True": True, "False": False}
 """The spellings of a boolean parameter. Python's HTTP libraries capitalize it."""
+_CHOICES: dict[object, list[str]] = {bool: ["true", "false"], MergeStrategy | None: list(MergeStrategy)}
 
 
 def convert_query(parameters: Mapping[str, Any], query_type: type[QueryT]) -> QueryT:
@@ -96,7 +97,10 @@ def convert_query(parameters: Mapping[str, Any], query_type: type[QueryT]) -> Qu
     try:
         return msgspec.convert(values, query_type)
     except msgspec.ValidationError as error:
-        raise http_error(400, f"invalid query: {str(error)[:200]}") from None
+        name = str(error).rpartition("$.")[2].rstrip("`")
+        choices = _CHOICES.get(types_by_name.get(name))
+        advice = f"; use one of {', '.join(choices)}" if choices else ""
+        raise http_error(400, f"invalid query: {str(error)[:200]}{advice}") from None
 
 
 def _convert_text(value: Any, field_type: Any) -> Any:

@@ -443,7 +443,7 @@ class PasswordAccess:
         """Return the caller, or raise ``HTTPError`` 401 or 503."""
         credentials = _get_basic_credentials(environ)
         if credentials is None:
-            return self._inner.authenticate(environ, resource)
+            return self._authenticate_token(environ, resource)
         cache_key = _hash_token(credentials)
         with self._lock:
             token = self._tokens.get(cache_key)
@@ -457,6 +457,16 @@ class PasswordAccess:
         with self._lock:
             self._tokens[cache_key] = token
         return self._inner.authenticate({"HTTP_X_AUTH_TOKEN": token}, resource)
+
+    def _authenticate_token(self, environ: Environ, resource: Any) -> Caller:
+        try:
+            return self._inner.authenticate(environ, resource)
+        except HTTPError as error:
+            if error.status != 401:
+                raise
+            # Clients such as Ansible wait for a Basic challenge by default, so their users need to be told.
+            message = f"{error.message}, or send Basic credentials without waiting for a challenge"
+            raise http_error(401, message, *error.headers) from None
 
     def _fetch_token(self, credentials: str) -> str:
         try:

@@ -95,6 +95,7 @@ def test_misspelled_key_or_role_gets_a_suggestion(api: AdminEndpoint) -> None:
     assert "did you mean workers" in api.get(f"{URL}?key=wrokers").json["warnings"][0]["message"]
     reply = api.get(f"{URL}?role=comptue")
     assert (reply.status, "did you mean compute" in reply.json["error"]["message"]) == (400, True)
+    assert "first, unique, hash, deep" in api.get(f"{URL}?merge=array").json["error"]["message"]
     assert [api.get(url).status for url in (f"{URL}?key=a..b", f"{URL}?merge=x", "/environments/6/nodes")] == [
         400,
         400,

@@ -86,6 +86,11 @@ def test_incomplete_credentials_do_not_reach_keystone(keystone: Keystone, access
     assert keystone.login_count == 0
 
 
+def test_request_without_credentials_is_told_about_both_methods(access: Access) -> None:
+    with pytest.raises(HTTPError, match=r"token.*Basic credentials"):
+        access.authenticate({"REMOTE_ADDR": "10.0.0.1"})
+
+
 def test_credentials_beside_a_token_are_meant_for_a_proxy(keystone: Keystone, access: Access) -> None:
     assert send(access, f"tool:{keystone.password}", HTTP_X_AUTH_TOKEN="expired") == 401
     assert keystone.login_count == 0
