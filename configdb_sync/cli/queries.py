@@ -287,7 +287,7 @@ def _format_readers(explanation: Explanation) -> Iterator[str]:
     for merge, tasks in explanation.group_readers().items():
         yield f"Tasks that may read it by {merge.label}: {', '.join(tasks)}"
     if explanation.is_globals_input:
-        yield "Fuel's globals task derives other keys from this key. The derived keys change only after that task runs."
+        yield "Fuel's globals task reads this key. Keys that it derives from it change only after that task runs."
     if explanation.derived_readers:
         yield f"Other tasks that may read the derived keys: {', '.join(explanation.derived_readers)}"
     if explanation.unscanned:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
@@ -97,6 +97,8 @@ class NodeData:
             ``watch`` command. Otherwise None.
         hiding_blocks: The blocks that hide derived keys, highest priority first. They are not restricted to ``keys``,
             because they affect the overrides of other keys. See ``hidden_results``.
+        globals_keys: The names of the derived keys that the node's ``globals`` has, regardless of ``keys``. It is None
+            if the node has no such file.
         stored_overrides: Some of the node's override documents by data source, complete and as they were read. A
             rendering is written on top of them, which saves reading them again.
         stored_ledger: The JSON text and the ETag of the complete ledger, for the same purpose. The parsed document
@@ -115,6 +117,7 @@ class NodeData:
     missing_types: frozenset[str] = frozenset()
     last_synced: frozenset[KeyDigest] | None = field(default=None, repr=False)
     hiding_blocks: tuple[HidingBlock, ...] = field(default=(), repr=False)
+    globals_keys: frozenset[str] | None = field(default=None, repr=False)
     stored_overrides: Mapping[str, TaggedDocument] = field(default_factory=dict, repr=False, compare=False)
     stored_ledger: tuple[str, str | None] = field(default=("{}", None), repr=False, compare=False)
     level_documents: Mapping[str, LevelDocuments] = field(default_factory=dict, repr=False, compare=False)
@@ -193,6 +196,7 @@ class NodeData:
             gaps,
             missing_types,
             hiding_blocks=tuple(_iter_hiding_blocks(hierarchy, gaps, documents)),
+            globals_keys=_list_derived_keys(documents.get(GLOBALS, ())),
             level_documents=filtered_documents,
         )
 
@@ -293,6 +297,17 @@ def _iter_hiding_blocks(
         overrides = {key: block for _, document in levels for key, block in document.items() if key in values}
         for key, block in values.items():
             yield HidingBlock(source, key, block, overrides.get(key, block))
+
+
+def _list_derived_keys(globals_documents: LevelDocuments) -> frozenset[str] | None:
+    names = frozenset(name for values, _ in globals_documents for name in values)
+    return _select_derived_keys(names) if names else None
+
+
+@lru_cache(maxsize=64)
+def _select_derived_keys(names: frozenset[str]) -> frozenset[str]:
+    """Most nodes have the same names, and can share the result."""
+    return frozenset(filter(is_derived_key, names))
 
 
 def _filter_keys(document: Document, keys: Collection[str] | None) -> Document:

@@ -107,7 +107,8 @@ def iter_node_warnings(before: Documents, rendering: Rendering, reported_rules: 
     # Several rules can produce the same warning, which must list the node only once.
     rules_on_node = [rule for rule in rendering.rules if rule in reported_rules]
     yield from dict.fromkeys(find_gap_warnings(rendering, rules_on_node))
-    yield from find_globals_input_warnings(before, rendering.effective, rendering.data.globals_copies)
+    data = rendering.data
+    yield from find_globals_input_warnings(before, rendering.effective, data.globals_keys, data.globals_copies)
 
 
 def find_covered_rules(rules: Iterable[Rule], rule_set: RuleSet, now: datetime) -> dict[Rule, Rule]:

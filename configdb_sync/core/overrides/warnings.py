@@ -5,7 +5,7 @@ The warnings appear in the output of plans, syncs, the watcher and the override 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
@@ -300,7 +300,7 @@ def find_expiry_warnings(
 
 
 def find_globals_input_warnings(
-    before: Documents, after: Documents, copies: Iterable[CopiedValue] = (), *, is_complete: bool = False
+    before: Documents, after: Documents, globals_keys: Collection[str] | None, copies: Iterable[CopiedValue] = ()
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each changed key that Fuel's ``globals`` task uses to compute other keys.
 
@@ -308,7 +308,8 @@ def find_globals_input_warnings(
 
     ``before`` and ``after`` are the node's data before and after the change. A key is known to be an input of the task
     if it is listed in ``DERIVED_KEYS``, or is the ``input_key`` of an entry in ``copies``. Other keys are not compared.
-    If the data ``is_complete``, only the computed keys that the node has and that the change affects are reported.
+    Only those of the node's ``globals_keys`` that the change affects are reported. If they are None, all keys that any
+    release may compute are reported.
     """
     derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
         DERIVED_KEYS
@@ -322,10 +323,10 @@ def find_globals_input_warnings(
             if not is_json_equal(get_value(before, (source, key)), get_value(after, (source, key)))
         }
         derived_keys = patterns
-        if changed_sources and is_complete:
+        if changed_sources and globals_keys is not None and key in DERIVED_KEYS:
             blocks = [(get_value(before, (name, key)), get_value(after, (name, key))) for name in changed_sources]
             changed_keys = [path for old, new in blocks for path in find_changed_paths(old, new, (key,))]
-            derived_keys = select_affected_patterns(patterns, changed_keys, before[GLOBALS])
+            derived_keys = select_affected_patterns(patterns, changed_keys, globals_keys)
         if changed_sources and derived_keys:
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
             if changed_sources.isdisjoint(BASE_SOURCES):

@@ -335,10 +335,20 @@ def test_response_says_that_a_service_option_is_unchecked(api: AdminEndpoint) ->
     assert ("`configdb-sync deploy --env 5`" in warning["message"], warning["nodes"]) == (True, ["2"])
 
 
+def test_response_names_only_the_computed_keys_that_the_change_affects(cloud: Cloud, api: AdminEndpoint) -> None:
+    """Fuel 9.2 computes no ``transport_url`` from ``rabbit``, and ``sql_connection`` does not depend on the port."""
+    cloud.rewrite(2, rabbit={"password": "old"})
+    cloud.write(2, "globals", {"sql_connection": "mysql://nova:old@db"})
+    cloud.sync()
+    assert put(api, PORT, PORT | {"key": "rabbit.password", "value": "new"}).json["warnings"] == []
+    (warning,) = put(api, PORT | {"key": "nova.db_password", "value": "new"}).json["warnings"]
+    assert "computes sql_connection from nova" in warning["message"]
+
+
 def test_response_says_that_the_globals_task_must_run(cloud: Cloud, tmp_path: Path) -> None:
     """The command shows this in its list of the tasks that read the key, which the response lacks."""
     cloud.rewrite(2, debug=False)
-    cloud.write(2, "globals", {"debug": False})
+    cloud.write(2, "globals", {"debug": False, "default_log_levels": {"amqp": "WARN"}})
     cloud.sync()
     cloud.settings["manifests"] = str(write_modules(tmp_path / "modules", {"globals": "$debug = hiera('debug')"}))
     with open_admin_endpoint(cloud.env.session) as api:

@@ -50,7 +50,7 @@ def find_override_warnings(
     # In the pre stage, Fuel's globals task has not run yet.
     if GLOBALS in file_values and node.options.stage is not Stage.PRE:
         targets = {name: item.target for name, item in decisions.items()}
-        yield from find_globals_input_warnings(file_values, targets, is_complete=True)
+        yield from find_globals_input_warnings(file_values, targets, file_values[GLOBALS])
 
 
 def find_orphan_warnings(
