@@ -36,6 +36,8 @@ from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutpu
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
+_REMOVING_ACTIONS = frozenset({"unset", "config del", "config rm-override"})
+
 
 class RunRow(msgspec.Struct, tag_field="type", tag="run"):
     """A sync run. Counts such as ``uploads`` and ``writes`` are null if no report was stored for the run."""
@@ -360,7 +362,10 @@ def _summarize_change(change: Change) -> str:
     targets = [str(rule.scope) for rule in rules] or [format_level_path(block.levels) for block in change.blocks]
     if not keys:
         return ""
-    return f"{format_names(map(format_key, keys))} for {format_names(dict.fromkeys(targets))}"
+    # Other actions, such as a tool's request, can both set and remove keys.
+    removed_keys = set() if change.action in _REMOVING_ACTIONS else change.removed_keys
+    names = (f"{format_key(key)} (removed)" if key in removed_keys else format_key(key) for key in keys)
+    return f"{format_names(names)} for {format_names(dict.fromkeys(targets))}"
 
 
 def _format_run_kind(run: StoredRun | RunRow) -> str:

@@ -304,6 +304,16 @@ class Change:
         keys = [*(rule.key for rule in self.changed_rules), *((block.key,) for block in self.blocks)]
         return list(dict.fromkeys(keys))
 
+    @property
+    def removed_keys(self) -> set[KeyPath]:
+        """The ``keys`` for which the change only removed rules, values or raw overrides."""
+        set_keys = {(block.key,) for block in self.blocks if block.after != compute_digest(ABSENT)}
+        return set(self.keys) - set_keys - {rule.key for rule in self._set_rules}
+
+    @property
+    def _set_rules(self) -> Sequence[Rule | ArchivedRule]:
+        return self.added
+
     def affects(self, rule: Rule) -> bool:
         """Return whether the change set or removed a rule with the same scope and key as ``rule``."""
         return any((changed.scope, changed.key) == (rule.scope, rule.key) for changed in self.changed_rules)
@@ -376,6 +386,10 @@ class ArchivedChange(Change):
     def changed_rules(self) -> Sequence[Rule | ArchivedRule]:
         """The rules that the change set, followed by the rules that it removed."""
         return self.rules
+
+    @property
+    def _set_rules(self) -> Sequence[Rule | ArchivedRule]:
+        return [rule for rule in self.rules if rule.action == "set"]
 
 
 class AttemptedLeaf(NamedTuple):

@@ -80,6 +80,17 @@ def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud
     assert entry["details"] == {"name": "ansible", "change": 1}
 
 
+def test_history_tells_a_removal_from_a_change(cloud: Cloud, api: AdminEndpoint) -> None:
+    """U17."""
+    put(api, PORT, WORKERS)
+    put(api, WORKERS | {"value": 5})
+    entries = cloud.cli("history", "list", "--key", "nova.port", "--format", "json").json["entries"]
+    assert [entry["summary"].partition(" for ")[0] for entry in entries] == [
+        "workers, nova.port (removed)",
+        "nova.port, workers",
+    ]
+
+
 def test_lookup_names_the_author_of_the_rule_that_wins(cloud: Cloud, api: AdminEndpoint) -> None:
     """U17."""
     api("PUT", URL, {"overrides": [PORT], "reason": "ticket 7"})
