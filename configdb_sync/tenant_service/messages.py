@@ -40,7 +40,8 @@ def read_json(request: Request[Any]) -> Any:
 
 def reject_body(request: Request[Any]) -> None:
     """Raise ``HTTPError`` 400 if the request has a body. A Content-Type alone is fine."""
-    if requests.read_body(request.environ, MAX_UNEXPECTED_BODY_BYTES):
+    # With `body_format: json`, Ansible's uri module sends "null" if the task has no body.
+    if requests.read_body(request.environ, MAX_UNEXPECTED_BODY_BYTES) not in {b"", b"null"}:
         raise http_error(400, "this request must not have a body")
 
 

@@ -42,6 +42,7 @@ def api(*, user: str | None, listen: str | None, disable: bool) -> ExitCode:
         exit_code = ExitCode.PARTIAL
     if disable:
         show_kept_services(setup.page.updates, "`configdb-sync admin status-page`")
+        show_message("Any users that were created for tools remain in Keystone, where they can still access Fuel.")
     elif user is not None:
         show_message(f"Copy {create_tool_user(setup, user)} to the tool's machine. It contains a password.")
     elif setup.admin_url is not None:

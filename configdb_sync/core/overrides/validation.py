@@ -223,7 +223,9 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
         try:
             find_nodes(rule.scope.name)
         except UnknownNodeError as error:
-            raise replace(error, hint=f"{error.hint}; use `new_node` if the node will be added later") from None
+            separator = " " if error.hint.endswith("?") else "; "
+            hint = f"{error.hint}{separator}use `new_node` if the node will be added later"
+            raise replace(error, hint=hint) from None
 
 
 def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:

@@ -213,6 +213,12 @@ def test_conflict_between_roles_is_a_409(cloud: Cloud, api: AdminEndpoint) -> No
     assert put(api, PORT, url=f"{URL}?force=true").status == 409
 
 
+def test_delete_accepts_the_null_body_that_ansible_sends(api: AdminEndpoint) -> None:
+    put(api, PORT)
+    responses = [api.client.delete(URL, data=body, content_type="application/json") for body in ("[]", "null")]
+    assert [response.status_code for response in responses] == [400, 200]
+
+
 def test_force_does_not_replace_the_damaged_rules_of_all_owners(cloud: Cloud, api: AdminEndpoint) -> None:
     cloud.put_overrides(None, "bookkeeping", {"version": 1})
     assert put(api, PORT, url=f"{URL}?force=true").status == 503
