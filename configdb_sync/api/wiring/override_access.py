@@ -6,7 +6,7 @@ These functions use a session to connect to ConfigDB, lock the environment and c
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from datetime import datetime
 from functools import cache, partial
@@ -108,9 +108,9 @@ def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideSto
     )
 
 
-def _load_tracked(session: Session, environment_id: int) -> dict[str, TrackedNode]:
+def _load_tracked(session: Session, environment_id: int) -> Mapping[str, TrackedNode]:
     with open_tracker(session, environment_id) as tracker:
-        return tracker.load()
+        return tracker.load_lazily()
 
 
 def _is_tracker_current(session: Session, storage: OverrideStorage, now: datetime) -> bool:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from sqlalchemy import Connection, func, select
+from sqlalchemy import Connection, bindparam, func, select
 
 from configdb_sync.configdb.server.api_types import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
@@ -17,12 +17,23 @@ from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
 _TOTALS_KEY = "revision_totals"
-_SELECT_TOTALS = select(
-    documents.c.definition_id,
-    func.sum(documents.c.values_version + documents.c.overrides_version),
-    func.max(documents.c.values_version_id),
-    func.max(documents.c.overrides_version_id),
-).group_by(documents.c.definition_id)
+_SELECT_TOTALS = (
+    select(
+        documents.c.definition_id,
+        func.sum(documents.c.values_version + documents.c.overrides_version),
+        func.max(documents.c.values_version_id),
+        func.max(documents.c.overrides_version_id),
+    )
+    .where(documents.c.environment_id == bindparam("environment"))
+    .group_by(documents.c.definition_id)
+)
+# With a join, SQLite would visit the versions of every document instead of only the newest versions.
+_VERSION_ENVIRONMENT = select(documents.c.environment_id).where(documents.c.id == versions.c.document_id)
+_COUNT_OWN_WRITES = select(func.count()).where(
+    versions.c.id > bindparam("since"),
+    versions.c.run == bindparam("run"),
+    _VERSION_ENVIRONMENT.scalar_subquery() == bindparam("environment"),
+)
 
 
 def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
@@ -36,7 +47,6 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
         raise http_error(400, f"'since' must be the 'last_write' of an earlier response, not {since[:40]!r}")
     if run_id is not None and not run_id.isprintable():
         raise http_error(400, f"'run' must be the ID of a run, not {run_id[:40]!r}")
-    in_environment = documents.c.environment_id == environment_id
 
     def fetch_revision(connection: Connection) -> RevisionResponse:
         get_environment(connection, environment_id)
@@ -47,9 +57,8 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
             writes, last_write = writes + int(write_count), max(last_write, last_id)
         own_writes = 0
         if since is not None and run_id is not None:
-            conditions = in_environment, versions.c.id > int(since), versions.c.run == run_id
-            query = select(func.count()).select_from(versions.join(documents)).where(*conditions)
-            own_writes = connection.execute(query).scalar_one()
+            parameters = {"since": int(since), "run": run_id, "environment": environment_id}
+            own_writes = connection.execute(_COUNT_OWN_WRITES, parameters).scalar_one()
         return RevisionResponse(writes, last_write, own_writes, definitions)
 
     return json_response(request.query(fetch_revision))
@@ -67,7 +76,7 @@ def _read_totals(connection: Connection, environment_id: int) -> Sequence[Sequen
         totals_by_environment = {}
         connection.info[_TOTALS_KEY] = stamp, totals_by_environment
     if environment_id not in totals_by_environment:
-        query = _SELECT_TOTALS.where(documents.c.environment_id == environment_id)
-        totals_by_environment[environment_id] = connection.execute(query).all()
+        parameters = {"environment": environment_id}
+        totals_by_environment[environment_id] = connection.execute(_SELECT_TOTALS, parameters).all()
     totals: Sequence[Sequence[Any]] = totals_by_environment[environment_id]
     return totals

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
@@ -70,3 +70,22 @@ def _decode_field(name: str, text: bytes) -> Any:
 def decode_nodes(bodies: Mapping[str, bytes], *, with_inputs: bool = True) -> dict[str, TrackedNode]:
     """Decode all nodes by ID, skipping damaged rows. See ``decode_node``."""
     return {node_id: node for node_id in bodies if (node := decode_node(bodies, node_id, with_inputs=with_inputs))}
+
+
+class LazyNodes(Mapping[str, TrackedNode]):
+    """Nodes by ID, each of which is decoded when it is first used. A damaged row gives an empty node."""
+
+    def __init__(self, bodies: Mapping[str, bytes]) -> None:
+        self._bodies = bodies
+        self._nodes: dict[str, TrackedNode] = {}
+
+    def __getitem__(self, node_id: str) -> TrackedNode:
+        if node_id not in self._nodes:
+            self._nodes[node_id] = decode_node({node_id: self._bodies[node_id]}, node_id) or TrackedNode()
+        return self._nodes[node_id]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._bodies)
+
+    def __len__(self) -> int:
+        return len(self._bodies)

@@ -20,7 +20,7 @@ from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
-from configdb_sync.core.overrides.tracking.rows import decode_node, decode_nodes, encode_node
+from configdb_sync.core.overrides.tracking.rows import LazyNodes, decode_node, decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import (
     Deployments,
     DeploymentState,
@@ -66,6 +66,10 @@ class DeploymentTracker:
     def load(self, *, with_inputs: bool = True) -> dict[str, TrackedNode]:
         """Return the nodes by ID, as of the last refresh. Damaged rows are skipped, and the next sync replaces them."""
         return decode_nodes(self.store.load(), with_inputs=with_inputs)
+
+    def load_lazily(self) -> Mapping[str, TrackedNode]:
+        """Like ``load``, for a caller that may need only a few nodes. A damaged row gives an empty node."""
+        return LazyNodes(self.store.load())
 
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
