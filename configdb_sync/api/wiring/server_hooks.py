@@ -110,7 +110,11 @@ class SessionHooks:
     def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawEditor]:
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
         session = replace(
-            self.session, settings=settings, run_id=authorship.run or generate_run_id(), author=authorship.author
+            self.session,
+            settings=settings,
+            run_id=authorship.run or generate_run_id(),
+            is_new_run=authorship.is_new_run,
+            author=authorship.author,
         )
         with (
             self._open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client,

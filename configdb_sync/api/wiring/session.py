@@ -76,6 +76,7 @@ class Session:
 
     Attributes:
         run_id: The run ID that is recorded with every change.
+        is_new_run: Whether nothing has been written with ``run_id`` yet. Set this only for a single operation.
         author: The author that is recorded with every change.
         environment_id: The environment whose plugin settings are included in ``settings``, if any.
         load_settings: A function that loads the settings for another environment.
@@ -90,6 +91,7 @@ class Session:
 
     settings: Settings
     run_id: str = field(default_factory=generate_run_id)
+    is_new_run: bool = False
     author: str = field(default_factory=_get_local_user)
     clock: Clock = field(default_factory=SystemClock)
     environment_id: int | None = None
@@ -218,7 +220,8 @@ class Session:
         Raises ``UnknownNameError`` if the environment does not exist, or another ``ConfigDBError`` if a request fails.
         """
         with closing(self.open_database()) as database:
-            fqdns, removed_ids = load_fqdns(database, environment_id), RemovedNodeStore(database, environment_id).load()
+            removed_ids = RemovedNodeStore(database, environment_id).load()
+            fqdns = {} if client.get_capabilities().supports_level_listing else load_fqdns(database, environment_id)
         inventory = load_inventory(
             client, environment_id, levels=self.settings.levels, data_sources=self.settings.data_sources, fqdns=fqdns
         )

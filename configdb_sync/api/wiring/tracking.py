@@ -89,7 +89,7 @@ def track_changes(
 
     with open_tracker(session, storage.environment_id) as tracker:
         changes = ChangeTracker(tracker)
-        with changes.keep_counts_valid(storage.client, session.run_id):
+        with changes.keep_counts_valid(storage.client, session.run_id, is_new_run=session.is_new_run):
             yield WriteAccess(check_writable, changes.record, record_blocked, record_values)
 
 

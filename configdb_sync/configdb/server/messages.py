@@ -67,13 +67,14 @@ class ServerLimits:
 class Authorship:
     """The metadata that the history records for a change, such as its author.
 
-    ``time`` is in microseconds since the Unix epoch.
+    ``time`` is in microseconds since the Unix epoch. ``is_new_run`` is true unless the client has chosen the run ID.
     """
 
     author: str
     run: str | None
     comment: str | None
     time: int
+    is_new_run: bool = False
 
 
 @dataclass(frozen=True)
@@ -175,11 +176,13 @@ class ConfigDBRequest:
 
     def read_authorship(self) -> Authorship:
         """Return the history metadata for this request. Raises ``HTTPError`` 400 for a malformed header."""
+        run = decode_header(self.http.headers, RUN_HEADER)
         return Authorship(
             self.author,
-            decode_header(self.http.headers, RUN_HEADER) or self.default_run,
+            run or self.default_run,
             decode_header(self.http.headers, COMMENT_HEADER, _MAX_COMMENT_LENGTH),
             to_microseconds(self.clock()),
+            is_new_run=not run,
         )
 
 

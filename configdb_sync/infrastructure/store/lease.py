@@ -36,7 +36,7 @@ CONFIRM_SECONDS = 5.0
 """The number of seconds for which a renewal excludes other holders, whatever the wall clock shows."""
 RENEW_INTERVAL_SECONDS = 2.0
 _LEASE_POLL_SECONDS = 1.0
-_LOCK_POLL_SECONDS = 0.005
+_LOCK_POLL_SECONDS = 0.002
 """An API write holds the lock for a few dozen milliseconds, so a longer pause would leave it unused between writes."""
 _ROLLOUT_LOCK_WAIT_SECONDS = 0.2
 _SELECT_LEASES = sa.select(LEASES)

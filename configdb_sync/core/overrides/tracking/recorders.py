@@ -60,14 +60,15 @@ class ChangeTracker:
             self.is_complete = was_complete and is_complete and all(node.is_tracked for node in nodes.values())
 
     @contextmanager
-    def keep_counts_valid(self, client: ConfigDBClient, run_id: str) -> Iterator[None]:
+    def keep_counts_valid(self, client: ConfigDBClient, run_id: str, *, is_new_run: bool) -> Iterator[None]:
         """Return a context manager that marks the stored key states as up to date on exit.
 
         The states are marked only if ``record`` has stored every override change that was made in the ``with`` block.
-        Raises ``ConfigDBSyncError``.
+        ``is_new_run`` promises that ``run_id`` has no earlier writes. Raises ``ConfigDBSyncError``.
         """
         validity = CountValidity(self.tracker.store, client)
-        validity.discard_if_behind()
+        if not is_new_run:
+            validity.discard_if_behind()
         yield
         if self.is_complete:
             with log_tracking_errors():
