@@ -243,7 +243,7 @@ class OverrideView:
             and is_for_missing_service(rendering.data, override)
         ):
             return {}
-        state = compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))
+        state = compute_state(rendering, override, self._missing_ids, self._get_tracked(node).listed_keys)
         # A rule with the same value as a manual edit is still needed, because Fuel's next deployment undoes the edit.
         if state.equals_fuel and any(is_overlapping(key, override.key) for key in self.load_edited_keys(node.id)):
             state = replace(state, equals_fuel=False)

@@ -39,7 +39,12 @@ _SELECT_FQDNS = (
     sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == _ENVIRONMENT).order_by(NODES.c.source)
 )
 # Both columns are in the primary key, so no record body is read.
-_SELECT_RECORD_NAMES = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == _ENVIRONMENT)
+# One row per node is much faster than one per file. The name of a data source never contains a newline.
+_SELECT_RECORD_NAMES = (
+    sa.select(RECORDS.c.node, sa.func.aggregate_strings(RECORDS.c.data_source, "\n"))
+    .where(RECORDS.c.environment == _ENVIRONMENT)
+    .group_by(RECORDS.c.source, RECORDS.c.node)
+)
 _SELECT_PROBLEMS = (
     sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == _ENVIRONMENT).order_by(OPEN_PROBLEMS.c.number)
 )
@@ -272,8 +277,8 @@ def _read_fqdns_sources_and_problems(
     problems: dict[str, list[Problem]] = defaultdict(list)
     parameters = {"environment": environment_id}
     fqdns: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(_SELECT_FQDNS, parameters).all()}
-    for node_id, data_source in connection.execute(_SELECT_RECORD_NAMES, parameters).all():
-        data_sources_by_node[node_id].append(data_source)
+    for node_id, names in connection.execute(_SELECT_RECORD_NAMES, parameters).all():
+        data_sources_by_node[node_id] += names.split("\n")
     for row in connection.execute(_SELECT_PROBLEMS, parameters).all():
         problems[row.node].append(Problem(row.data_source, row.message, row.from_plan))
     for node_id in (*data_sources_by_node, *problems):
