@@ -10,7 +10,7 @@ from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.core.overrides.file import check_name, convert_document
-from configdb_sync.core.overrides.managed_rules import ManagedRules
+from configdb_sync.core.overrides.managed_rules import ManagedRules, RuleState
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
@@ -90,8 +90,9 @@ def _apply(
         message = "the rules were stored, but some nodes' effective data is outdated; repeat the request, or run a sync"
         raise http_error(503, message, ("Retry-After", "5")) from result.errors[0]
     requested = ManagedRules(result.statuses, [State.PENDING] if result.value_changes else [])
-    # The result covers only this request, but an earlier removal may still be waiting for a sync.
-    view = bodies.build_view(environment_id, name, requested if dry_run else _read_rule_set(request))
+    # If this request leaves nothing to sync, an earlier removal may still be waiting.
+    is_complete = dry_run or requested.state is RuleState.PENDING
+    view = bodies.build_view(environment_id, name, requested if is_complete else _read_rule_set(request))
     response = respond(bodies.build_change(view, result, dry_run=dry_run))
     if view.overrides and not dry_run:
         response.set_etag(_compute_etag(request, requested.rules, view))

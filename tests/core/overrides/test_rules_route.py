@@ -279,7 +279,7 @@ def test_set_is_pending_until_a_removed_value_has_left_the_files(
     entries = SMALLER_SETS[change]
     replies = [put(api, *entries, url=f"{URL}?dry_run=true"), put(api, *entries), put(api, *entries), api.get(URL)]
     assert [reply.json["state"] for reply in replies] == ["pending"] * 4
-    assert replies[1].etag == replies[3].etag
+    assert replies[2].etag == replies[3].etag
     cloud.sync()
     assert api.get(URL).json["state"] == "synced"
     assert api("DELETE", URL).json["state"] == "pending"
