@@ -37,7 +37,8 @@ def set_rule(cloud: Cloud) -> None:
 
 
 def add_globals(cloud: Cloud) -> None:
-    cloud.write(2, "globals", {"workers": 2, "nova": {"db_password": "old", "port": 1}})
+    copies = {"workers": 2, "nova": {"db_password": "old", "port": 1}}
+    cloud.write(2, "globals", copies | {"default_log_levels": {"amqp": "WARN"}})
     cloud.rewrite(2, debug=False)
     cloud.sync()
 

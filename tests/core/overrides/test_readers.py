@@ -55,7 +55,7 @@ def test_only_a_rule_without_any_reader_gives_a_warning(cloud: Cloud) -> None:
 
 @pytest.mark.slow
 def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud: Cloud) -> None:
-    cloud.write(2, "globals", {"nova_db_password": "old"})
+    cloud.write(2, "globals", {"nova_db_password": "old", "workers_max": 2})
     cloud.sync()
     overrides = cloud.env.overrides
     result = overrides.set("workers_ratio", 2, all_nodes=True)
@@ -64,7 +64,7 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     for key, advice in (("mirror_type", "globals task may read it"), ("nova_db_password", "computes it from nova")):
         (warning,) = overrides.set(key, "changed", node=2).warnings
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)
-    result = overrides.set("nova.port", 2, node=2, data_source="override/node")
+    result = overrides.set("nova.db_password", "new", node=2, data_source="override/node")
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["2"])]
 
 
