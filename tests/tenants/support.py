@@ -132,7 +132,7 @@ class Api:
                 yield connection
 
     def send_raw(self, request: bytes) -> Reply:
-        """Send bytes on a new connection, and return the response."""
+        """Send bytes on a new connection, and return the response. Raises ``ConnectionError`` if there is none."""
         response = b""
         with self.connect() as connection:
             # A server that rejects a request early may not read all of it.
@@ -141,6 +141,8 @@ class Api:
             with contextlib.suppress(ConnectionResetError, ssl.SSLEOFError):
                 while chunk := connection.recv(65536):
                     response += chunk
+        if not response:
+            raise ConnectionError("the server closed the connection without a response")
         head, _, body = response.partition(b"\r\n\r\n")
         status_line, *header_lines = head.decode("latin-1").split("\r\n")
         headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in header_lines)}

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -13,7 +15,13 @@ from tests.support import processes
 from tests.support.service import run_configdb_server
 from tests.support.tenant_urls import build_move_url
 from tests.support.waiting import wait_until
-from tests.tenants.support import create_change_info, run_tenant_service, url_for
+from tests.tenants.support import (
+    SERVE_TENANTS,
+    create_change_info,
+    run_tenant_service,
+    url_for,
+    wait_for_admin_endpoint,
+)
 from tests.tenants.synced_state import ENVIRONMENT_ID, SyncedState
 
 
@@ -113,14 +121,18 @@ def test_purge_keeps_the_component_on_tuning_box(state: SyncedState, monkeypatch
 
 @pytest.mark.slow
 @pytest.mark.parametrize("failpoint", ["component-attached", *mark_as_long_tests("tenant-moved", "definition-moved:2")])
-def test_restarted_service_finishes_a_killed_move(state: SyncedState, failpoint: str) -> None:
+def test_restarted_service_finishes_a_killed_move(state: SyncedState, tmp_path: Path, failpoint: str) -> None:
     state.run("repair")  # Empty the outbox, so that only the move reaches the failpoint.
-    with run_tenant_service(state.path, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=failpoint) as (api, _):
-        try:
+    command = (*SERVE_TENANTS, "--workers", "1")
+    environ = processes.build_environ(state.path, CONFIGDB_SYNC_FAILPOINT=failpoint)
+    log_path = tmp_path / "service.log"
+    with log_path.open("w") as log, processes.run_in_background(command, environ, log=log) as service:
+        api = wait_for_admin_endpoint(service, state.path)
+        # A background thread applies the move, so it can kill the worker before or after the response is sent.
+        with contextlib.suppress(ConnectionError):
             assert api.post(build_move_url(ResourcePath("a", ENVIRONMENT_ID), "b")).status == 303
-        except (IndexError, ValueError, OSError):
-            assert failpoint == "tenant-moved", "only this failpoint comes before the response"
-        wait_until(lambda: state.registry.get_tenant("b").counts.size == 3)
+        wait_until(lambda: f"exited with status {-signal.SIGKILL}" in log_path.read_text())
+    state.assert_readable_by("b")
     with run_tenant_service(state.path, "--workers", "1"):
         wait_until(lambda: state.read_recorded_home() == "b")
     state.assert_owned_by("b")
