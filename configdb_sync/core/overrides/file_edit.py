@@ -12,7 +12,7 @@ from datetime import datetime
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.names import format_names
-from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.inventory.keys import NotAMappingError, is_overlapping, is_prefix, replace_value
 from configdb_sync.core.overrides.rules import Change, Rule, RuleID, RuleSet
 from configdb_sync.core.overrides.validation import Proposal
 from configdb_sync.errors import SettingsError
@@ -124,17 +124,39 @@ class FileEdit:
 
     def _find_covered(self, current: RuleSet, change: Change) -> list[Rule]:
         """Return other owners' rules that remain, but lose all or part of their value to a new rule in their scope."""
-        own_ids = {rule.id for rule in current.rules if rule.manager == self.name}
-        new_rules = [rule for rule in change.added if rule.id not in own_ids]
+        own_rules = {
+            rule.id: rule for rule in current.rules if rule.manager == self.name and not rule.is_expired(self.now)
+        }
 
-        def covers(new_rule: Rule, rule: Rule) -> bool:
-            is_related = new_rule.scope == rule.scope and is_overlapping(new_rule.key, rule.key)
-            return is_related and new_rule.precedence > rule.precedence
+        def starts_to_cover(new_rule: Rule, rule: Rule) -> bool:
+            old_rule = own_rules.get(new_rule.id)
+            return _covers(new_rule, rule) and not (old_rule and _covers(old_rule, rule))
 
-        return [rule for rule in self.find_unmanaged(current) if any(covers(new_rule, rule) for new_rule in new_rules)]
+        other_rules = self.find_unmanaged(current)
+        return [rule for rule in other_rules if any(starts_to_cover(new_rule, rule) for new_rule in change.added)]
 
     def _expire_if_entry_expired(self, rule: Rule) -> Rule:
         """Expire one of the file's rules if its ``until`` was moved into the past."""
         if rule.manager == self.name and rule.id in self.expired and not rule.is_expired(self.now):
             return replace(rule, expires_at=self.expired[rule.id])
         return rule
+
+
+def _covers(rule: Rule, other: Rule) -> bool:
+    """Return whether a rule replaces, blocks or contradicts at least a part of another rule in the same scope."""
+    if rule.scope != other.scope:
+        return False
+    if is_overlapping(rule.key, other.key) and rule.precedence > other.precedence:
+        return True
+    if is_prefix(rule.key, other.key):
+        try:
+            replace_value(rule.target, other.key[len(rule.key) :], other.target)
+        except NotAMappingError:
+            return True
+    return not other.outranks(rule) and (_deletes_option_of(rule, other) or _deletes_option_of(other, rule))
+
+
+def _deletes_option_of(rule: Rule, other: Rule) -> bool:
+    """Return whether a rule sets ``ensure: absent`` for a service option to which the other rule gives a value."""
+    options = (path[:-1] for path in other.option_parameters if path[-1] == "value")
+    return any(rule.option_parameters.get((*option, "ensure")) == "absent" for option in options)

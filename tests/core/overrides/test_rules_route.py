@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 from collections.abc import Iterator
 from contextlib import closing
@@ -197,6 +198,55 @@ def test_rule_of_another_owner_is_covered_in_its_scope_only_by_force(
     assert put(api, entry).status == status
     assert put(api, entry, url=f"{URL}?force=true").status == 200
     assert put(api, entry | {"reason": "a later change needs no force"}).status == 200
+
+
+DEBUG = "nova.conf:DEFAULT/debug"
+RELATED_ENTRIES: dict[str, list[dict[str, Any]]] = {
+    "nested keys": [
+        {"key": "nova.port", "value": 3},
+        {"key": "nova", "value": {"port": 4}},
+        {"key": "nova", "value": "text"},
+        {"key": "nova", "value": []},
+        {"key": "nova", "value": None},
+    ],
+    "service option": [
+        {"key": DEBUG, "value": True},
+        {"key": f"{DEBUG}.ensure", "value": "absent"},
+        {"key": "configuration.nova_config", "value": {"DEFAULT/debug": {"value": False}}},
+        {"key": "configuration.nova_config", "value": {"DEFAULT/debug": {"ensure": "absent"}}},
+    ],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("entries", RELATED_ENTRIES.values(), ids=RELATED_ENTRIES)
+def test_no_request_without_force_disables_a_rule_of_another_owner_in_its_scope(
+    api: AdminEndpoint, entries: list[dict[str, Any]]
+) -> None:
+    other_url, common = "/environments/5/rules/other", {"role": "compute", "change_type": True, "new_key": True}
+    for other_entry, entry, expiry in itertools.product(entries, entries, ({}, {"until": "2099-01-01"})):
+        put(api)
+        assert put(api, other_entry | common, url=other_url).status == 200
+        reply = put(api, entry | common | expiry)
+        # A key below another owner's list or scalar does not exist, so it is a bad request.
+        assert reply.status in {200, 400, 409}
+        assert api.get(other_url).json["state"] == "pending", (other_entry, entry, expiry)
+
+
+def test_rule_that_harms_no_other_rule_needs_no_force(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.env.overrides.set("nova.port", 3, role="compute")
+    cloud.env.overrides.set(DEBUG, value=True, role="compute", duration="1h")
+    parent = {"key": "nova", "value": {"port": 4}, "role": "compute"}
+    deletion = {"key": f"{DEBUG}.ensure", "value": "absent", "role": "compute"}
+    assert put(api, parent, deletion).status == 200
+
+
+def test_existing_rule_needs_force_when_it_starts_to_cover_another(cloud: Cloud, api: AdminEndpoint) -> None:
+    renewed, changed = WORKERS | {"until": "2099-01-01"}, PORT | {"key": "nova", "value": "text", "change_type": True}
+    put(api, renewed | {"until": (cloud.clock.now() + timedelta(hours=1)).isoformat()}, changed | {"value": {}})
+    cloud.clock.advance(timedelta(hours=2).total_seconds())
+    assert put(api, WORKERS, PORT, url="/environments/5/rules/other?force=true").status == 200
+    assert (put(api, renewed).status, put(api, changed).status) == (409, 409)
 
 
 def test_expired_rule_has_no_owner_to_protect(cloud: Cloud, api: AdminEndpoint) -> None:
