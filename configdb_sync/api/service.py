@@ -258,7 +258,8 @@ class ServiceApi:
             # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
             inventory = replace(view.inventory, missing_ids=())
             statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)
-            return group_by_manager(statuses, view.storage.read_rules(), view.now)
+            rule_set = view.storage.read_rules()
+            return group_by_manager(statuses, rule_set, view.storage.iter_changes(rule_set), inventory.nodes, view.now)
 
     def compute_rules_version(self, rules: Iterable[Rule]) -> str:
         """Return a digest of ``rules`` that does not reveal their values. It is the same in every server process."""

@@ -89,8 +89,8 @@ def _apply(
     if result.errors:
         message = "the rules were stored, but some nodes' effective data is outdated; repeat the request, or run a sync"
         raise http_error(503, message, ("Retry-After", "5")) from result.errors[0]
-    requested = ManagedRules(result.statuses, [State.PENDING] if result.value_changes else [])
-    # If this request leaves nothing to sync, an earlier removal may still be waiting.
+    # The result has no states for removed rules. A preview can only estimate them, but a write reads them if needed.
+    requested = ManagedRules(result.statuses, [State.PENDING] if dry_run and result.value_changes else [])
     is_complete = dry_run or requested.state is RuleState.PENDING
     view = bodies.build_view(environment_id, name, requested if is_complete else _read_rule_set(request))
     response = respond(bodies.build_change(view, result, dry_run=dry_run))

@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import hmac
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rules import Rule, RuleSet
+from configdb_sync.core.overrides.rules import ArchivedRule, Change, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.tracking.states import NodeState, State
 
 
@@ -62,11 +63,17 @@ class ManagedRules:
         return self.state is RuleState.SYNCED and State.SYNCED not in node_states.union(self.removals)
 
 
-def group_by_manager(statuses: Sequence[OverrideStatus], rule_set: RuleSet, now: datetime) -> dict[str, ManagedRules]:
+def group_by_manager(
+    statuses: Sequence[OverrideStatus],
+    rule_set: RuleSet,
+    changes: Iterable[Change],
+    nodes: Sequence[Node],
+    now: datetime,
+) -> dict[str, ManagedRules]:
     """Return the current and former managers' rules by manager name, sorted by name.
 
-    ``statuses`` must list all overrides, including the removed ones. A manager that has removed all of its rules has no
-    statuses.
+    ``statuses`` must list all overrides on ``nodes``, including the removed ones. ``changes`` is the whole history,
+    which shows who managed a removed rule. A manager that has removed all of its rules has no statuses.
     """
     statuses_by_name: dict[str, list[OverrideStatus]] = defaultdict(list)
     for status in statuses:
@@ -74,21 +81,28 @@ def group_by_manager(statuses: Sequence[OverrideStatus], rule_set: RuleSet, now:
             statuses_by_name[status.override.manager].append(status)
 
     active_rules = {(rule.manager, rule.scope, rule.key) for rule in rule_set.rules if not rule.is_expired(now)}
-    removed_keys: dict[str, set[KeyPath]] = defaultdict(set)
-    for rule in (*rule_set.rules, *rule_set.former_rules):
+    known_rules: list[Rule | ArchivedRule] = [*rule_set.rules, *rule_set.stable_rules]
+    known_rules += (rule for change in changes for rule in change.changed_rules)
+    removed_scopes: dict[str, dict[KeyPath, set[Scope]]] = defaultdict(lambda: defaultdict(set))
+    for rule in known_rules:
         if rule.manager is not None and (rule.manager, rule.scope, rule.key) not in active_rules:
-            removed_keys[rule.manager].add(rule.key)
+            removed_scopes[rule.manager][rule.key].add(rule.scope)
 
     return {
-        name: ManagedRules(statuses_by_name[name], set(_iter_removal_states(statuses, removed_keys[name])))
-        for name in sorted({*statuses_by_name, *removed_keys})
+        name: ManagedRules(statuses_by_name[name], set(_iter_removal_states(statuses, nodes, removed_scopes[name])))
+        for name in sorted({*statuses_by_name, *removed_scopes})
     }
 
 
-def _iter_removal_states(statuses: Iterable[OverrideStatus], removed_keys: Collection[KeyPath]) -> Iterator[State]:
+def _iter_removal_states(
+    statuses: Iterable[OverrideStatus], nodes: Sequence[Node], removed_scopes: Mapping[KeyPath, Collection[Scope]]
+) -> Iterator[State]:
     for status in statuses:
-        if status.key in removed_keys:
-            states = {node_state.state for node_state in status.nodes.values()}
+        if scopes := removed_scopes.get(status.key):
+            affected_nodes = (node for node in nodes if node.id in status.nodes)
+            states = {
+                status.nodes[node.id].state for node in affected_nodes if any(scope.matches(node) for scope in scopes)
+            }
             # If a removal uncovers another override, the node keeps the old value while that override is pending.
             yield from states if isinstance(status.override, RemovedOverride) else states & {State.PENDING}
 

@@ -350,6 +350,7 @@ class ArchivedRule:
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
     data_source: str | None
     reason: str | None
+    manager: str | None
     action: Literal["set", "unset"]
 
 
@@ -366,9 +367,12 @@ class ArchivedChange(Change):
     def from_change(cls, change: Change) -> ArchivedChange:
         """Return the part of a change that is archived. A modified rule is listed only as set."""
         added_targets = {(rule.id, rule.data_source) for rule in change.added}
-        rules = [ArchivedRule(rule.scope, rule.key, rule.data_source, rule.reason, "set") for rule in change.added]
+        rules = [
+            ArchivedRule(rule.scope, rule.key, rule.data_source, rule.reason, rule.manager, "set")
+            for rule in change.added
+        ]
         rules += [
-            ArchivedRule(rule.scope, rule.key, rule.data_source, None, "unset")
+            ArchivedRule(rule.scope, rule.key, rule.data_source, None, rule.manager, "unset")
             for rule in change.removed
             if (rule.id, rule.data_source) not in added_targets
         ]

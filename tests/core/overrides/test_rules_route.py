@@ -15,7 +15,7 @@ import pytest
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.file import parse_file
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rules import MAX_HISTORY, RuleSet
 from configdb_sync.errors import UnavailableError
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
@@ -329,10 +329,42 @@ def test_set_is_pending_until_a_removed_value_has_left_the_files(
     entries = SMALLER_SETS[change]
     replies = [put(api, *entries, url=f"{URL}?dry_run=true"), put(api, *entries), put(api, *entries), api.get(URL)]
     assert [reply.json["state"] for reply in replies] == ["pending"] * 4
-    assert replies[2].etag == replies[3].etag
+    assert replies[1].etag == replies[3].etag
     cloud.sync()
     assert api.get(URL).json["state"] == "synced"
     assert api("DELETE", URL).json["state"] == "pending"
+
+
+@pytest.mark.slow
+def test_set_stays_pending_when_its_removal_moves_to_the_archive(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, PORT, WORKERS)
+    cloud.sync()
+    put(api, PORT)
+    for number in range(MAX_HISTORY + 1):
+        put(api, {"key": "counter", "value": number, "node": 1, "new_key": True}, url="/environments/5/rules/other")
+    assert api.get(URL).json["state"] == "pending"
+    cloud.sync()
+    assert api.get(URL).json["state"] == "synced"
+
+
+def test_removal_does_not_wait_for_a_node_that_never_had_the_rule(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, PORT, WORKERS)
+    cloud.sync()
+    put(api, WORKERS)
+    cloud.sync()
+    cloud.env.overrides.set("nova.port", 9, node=1)
+    assert read_state(api) == "synced"
+
+
+@pytest.mark.parametrize("entries", [[WORKERS | {"value": 5}], [WORKERS, PORT], []], ids=["value", "added", "removed"])
+def test_reverting_a_change_before_its_sync_leaves_the_set_synced(
+    cloud: Cloud, api: AdminEndpoint, entries: list[object]
+) -> None:
+    put(api, WORKERS)
+    cloud.sync()
+    put(api, *entries)
+    reply = put(api, WORKERS)
+    assert (reply.json["state"], reply.etag) == ("synced", api.get(URL).etag)
 
 
 def test_set_is_pending_until_an_expired_value_has_left_the_files(cloud: Cloud, api: AdminEndpoint) -> None:
