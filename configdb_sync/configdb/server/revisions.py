@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from sqlalchemy import Connection, bindparam, func, select
+from sqlalchemy import Connection, bindparam, case, func, select
 
 from configdb_sync.configdb.server.api_types import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
@@ -17,16 +17,21 @@ from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
 _TOTALS_KEY = "revision_totals"
-_SELECT_TOTALS = (
+_VALUES_ID = func.coalesce(documents.c.values_version_id, 0)
+_LAST_VERSION_ID = case(
+    (documents.c.overrides_version_id > _VALUES_ID, documents.c.overrides_version_id), else_=_VALUES_ID
+)
+_TOTALS = (
     select(
         documents.c.definition_id,
-        func.sum(documents.c.values_version + documents.c.overrides_version),
-        func.max(documents.c.values_version_id),
-        func.max(documents.c.overrides_version_id),
+        func.sum(documents.c.values_version + documents.c.overrides_version).label("write_count"),
+        func.max(_LAST_VERSION_ID).label("last_id"),
     )
     .where(documents.c.environment_id == bindparam("environment"))
     .group_by(documents.c.definition_id)
+    .subquery()
 )
+_SELECT_TOTALS = select(_TOTALS, versions.c.time).outerjoin(versions, versions.c.id == _TOTALS.c.last_id)
 # With a join, SQLite would visit the versions of every document instead of only the newest versions.
 _VERSION_ENVIRONMENT = select(documents.c.environment_id).where(documents.c.id == versions.c.document_id)
 _COUNT_OWN_WRITES = select(func.count()).where(
@@ -51,9 +56,9 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     def fetch_revision(connection: Connection) -> RevisionResponse:
         get_environment(connection, environment_id)
         writes, last_write, definitions = 0, 0, {}
-        for definition_id, write_count, last_values_id, last_overrides_id in _read_totals(connection, environment_id):
-            last_id = max(last_values_id or 0, last_overrides_id or 0)
-            definitions[definition_id] = f"{write_count}.{last_id}"
+        for definition_id, write_count, last_id, last_time in _read_totals(connection, environment_id):
+            # After a backup is restored, other writes reach the same counts and IDs, but at a different time.
+            definitions[definition_id] = f"{write_count}.{last_id}.{last_time or 0}"
             writes, last_write = writes + int(write_count), max(last_write, last_id)
         own_writes = 0
         if since is not None and run_id is not None:
@@ -65,7 +70,7 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
 
 
 def _read_totals(connection: Connection, environment_id: int) -> Sequence[Sequence[Any]]:
-    """Return each definition's ID, its number of writes, and the IDs of its last values and overrides versions.
+    """Return each definition's ID, its number of writes, and the ID and the time of its last version.
 
     The query visits every document, which is too slow for tools that poll a large environment. Each connection
     therefore keeps the result until anything is committed to the database.

@@ -16,6 +16,7 @@ from configdb_sync.tenant_service.routes import ROUTES
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.support.manifests import write_modules
+from tests.tenants.support import Reply
 
 URL = "/environments/5/nodes"
 
@@ -148,6 +149,20 @@ def test_poll_sees_every_kind_of_change(cloud: Cloud, api: AdminEndpoint, change
         step(cloud)
     after = api.get(f"{URL}?key=workers", if_none_match=before.etag)
     assert (after.status, after.body != before.body) == (200, True)
+
+
+@pytest.mark.slow
+def test_poll_sees_a_change_that_repeats_the_write_counts_after_a_restore(cloud: Cloud, tmp_path: Path) -> None:
+    def set_and_poll(value: int, **headers: str) -> Reply:
+        cloud.env.overrides.set("workers", value, node=2)
+        with open_admin_endpoint(cloud.env.session) as api:
+            return api.get(f"{URL}?key=workers", **headers)
+
+    backup = tmp_path / "backup.tar.gz"
+    assert cloud.cli("admin", "backup", backup).code == 0
+    etag = set_and_poll(4).etag
+    assert cloud.cli("admin", "restore", backup, "--replace").code == 0
+    assert set_and_poll(5, if_none_match=etag).status == 200
 
 
 def list_placeholders(value: Any, pointer: str = "") -> list[str]:
