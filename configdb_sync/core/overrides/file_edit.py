@@ -146,14 +146,20 @@ def _covers(rule: Rule, other: Rule) -> bool:
     """Return whether a rule replaces, blocks or contradicts at least a part of another rule in the same scope."""
     if rule.scope != other.scope:
         return False
-    if is_overlapping(rule.key, other.key) and rule.precedence > other.precedence:
+    replaces = is_overlapping(rule.key, other.key) and rule.precedence > other.precedence
+    contradicts = _deletes_option_of(rule, other) or _deletes_option_of(other, rule)
+    return replaces or _blocks(rule, other) or (contradicts and not other.outranks(rule))
+
+
+def _blocks(rule: Rule, other: Rule) -> bool:
+    """Return whether a rule sets a parent of the other rule's key to a scalar or list, which cannot hold that key."""
+    if not is_prefix(rule.key, other.key):
+        return False
+    try:
+        replace_value(rule.target, other.key[len(rule.key) :], other.target)
+    except NotAMappingError:
         return True
-    if is_prefix(rule.key, other.key):
-        try:
-            replace_value(rule.target, other.key[len(rule.key) :], other.target)
-        except NotAMappingError:
-            return True
-    return not other.outranks(rule) and (_deletes_option_of(rule, other) or _deletes_option_of(other, rule))
+    return False
 
 
 def _deletes_option_of(rule: Rule, other: Rule) -> bool:
