@@ -56,7 +56,7 @@ def render_rules(
     rules, remote = node.context.rules, node.remote
     records = {name: node_values.source.record for name, node_values in documents.items() if node_values.source.record}
     has_overrides_in_files = any(record.overridden for record in records.values())
-    has_overrides = has_overrides_in_files or any(map(remote.has_overrides, documents))
+    has_overrides = has_overrides_in_files or any(map(remote.has_overrides, data_sources))
 
     # Without ETags, even an empty ledger costs a request, so it is read only if something suggests that it exists.
     ledger = Ledger()
