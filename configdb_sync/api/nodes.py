@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
+from configdb_sync.api.wiring.fuel_state import is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes
@@ -28,7 +28,7 @@ class KnownNode(Node):
     """A node that has been synced.
 
     Attributes:
-        is_missing: Whether the last sync of all nodes did not find the node. The node may just be powered off.
+        is_missing: Whether Fuel has erased the node, or the last full sync did not find it. It may be powered off.
         is_removed: Whether the node is known to have been removed. Its data is kept until you run ``node forget``.
     """
 

@@ -8,9 +8,10 @@ from dataclasses import replace
 from functools import partial
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.wiring.deleted_environments import check_removed_nodes, is_deleted_in_fuel
+from configdb_sync.api.wiring.fuel_state import check_nodes, check_plugin, is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
+from configdb_sync.api.wiring.rollout_history import forget_erased_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
@@ -20,7 +21,12 @@ from configdb_sync.core.overrides.tracking.recount import count_keys
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
+from configdb_sync.operations.findings.model import describe_skipped_nodes
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.export import StatusExport, build_export
 from configdb_sync.operations.status.history import StatusHistory
@@ -42,12 +48,13 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
         deployments = {}
         for synced_id in run_store.list_environments():
             if environment_id in {None, synced_id} and not is_deleted_in_fuel(session, synced_id):
-                check_removed_nodes(session, synced_id)
+                check_nodes(session, synced_id)
                 deployments[synced_id] = _UNKNOWN_DEPLOYMENTS
                 with OptionalSteps().guard(Step.TRACKING):
                     deployments[synced_id] = refresh_deployments(session, synced_id)
         for synced_id in deployments:
             with log_tracking_errors():
+                forget_erased_nodes(session, registry.database, synced_id)
                 check_interrupted_batch(session, registry.database, synced_id)
                 check_stages(session, synced_id)
         # Counting may find pending keys, such as those of an expired rule, so it precedes the status.
@@ -55,6 +62,8 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             synced_id: _count_keys(session, DeploymentTracker(registry.database, synced_id), summary)
             for synced_id, summary in deployments.items()
         }
+        for synced_id in deployments:
+            check_plugin(session, synced_id)
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(registry, history, service_api, environment_id, with_html=with_html)
@@ -68,6 +77,7 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             deployments=deployments,
             progress={key: counts for key, counts in progress.items() if counts},
             findings=FindingStore(registry.database, session.clock).list_open(environment_id),
+            skipped_nodes={key: _describe_skipped_nodes(registry.database, key) for key in deployments},
         )
 
 
@@ -79,6 +89,11 @@ def decide_statuses(session: Session, history: StatusHistory, environment_id: in
     # A rollout that was killed could not record its own interruption.
     check_interrupted_batch(session, history.database, environment_id)
     return read_decision(history, environment_id).sources
+
+
+def _describe_skipped_nodes(database: Database, environment_id: int) -> str:
+    unchecked_ids = read_unchecked_ids(database, environment_id) - RemovedNodeStore(database, environment_id).load()
+    return describe_skipped_nodes(unchecked_ids, ErasedNodeStore(database, environment_id).load())
 
 
 def _count_keys(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> KeyProgress:

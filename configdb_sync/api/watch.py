@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
+from configdb_sync.api.wiring.fuel_state import check_plugin, is_deleted_in_fuel
 from configdb_sync.api.wiring.option_drift_check import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
@@ -23,6 +23,7 @@ from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
@@ -81,13 +82,12 @@ class Watcher:
         """
         checks: list[EnvironmentCheck] = []
         with closing(self.session.open_database()) as database:
-            refresh = partial(refresh_deployments, self.session)
             watch = Watch(
                 database,
                 self._open_run,
                 self.session.clock,
                 self.limits,
-                refresh,
+                self._refresh_from_fuel,
                 self._open_view,
                 partial(self._check_options, database),
             )
@@ -181,6 +181,10 @@ class Watcher:
         options, source = build_run_options(session.settings, environment_id), self._get_source(environment_id)
         with self.create_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
+
+    def _refresh_from_fuel(self, environment_id: int) -> DeploymentSummary:
+        check_plugin(self.session, environment_id)
+        return refresh_deployments(self.session, environment_id)
 
     def _open_view(self, environment_id: int) -> AbstractContextManager[OverrideView]:
         return open_view(self.session.for_environment(environment_id), environment_id)

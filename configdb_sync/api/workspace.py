@@ -210,7 +210,7 @@ class Workspace:
             deleted_ids = FindingStore(database, self.session.clock).list_deleted()
         environment_ids = [known_id for known_id in self.list_environment_ids() if known_id not in deleted_ids]
         if len(environment_ids) > 1:
-            from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
+            from configdb_sync.api.wiring.fuel_state import is_deleted_in_fuel
 
             environment_ids = [
                 known_id for known_id in environment_ids if not is_deleted_in_fuel(self.session, known_id)

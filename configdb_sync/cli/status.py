@@ -56,6 +56,9 @@ def _format_node_count(state: str, row: EnvironmentSummary) -> str:
 
 _KEY_COLUMNS = {f"overridden_keys.{state}": state for state in ("pending", "synced", "deployed")}
 _NODE_COLUMNS = {f"nodes.{state}": state for state in ("failed", "drifted", "edited")}
+_EXPLAINED_KINDS = frozenset(
+    {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED, FindingKind.PLUGIN_DISABLED, FindingKind.INTERNAL_ERROR}
+)
 _ENVIRONMENTS = Table(
     "environments",
     EnvironmentSummary,
@@ -118,6 +121,9 @@ def status(
     for summary in export.environments:
         notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary, export.findings))
         show_notes(add_environment(note, summary.environment) for note in notes)
+        # The details of an ERROR are printed in full, and include these nodes.
+        if (text := export.skipped_nodes.get(summary.environment)) and summary.status != "ERROR":
+            show_note(f"Environment {summary.environment}: {text}.")
     show_notes(_explain_findings(export))
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
@@ -166,14 +172,16 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
             yield add_environment(note, finding.environment)
         elif finding.kind in JOURNAL_KINDS:
             yield f"Environment {finding.environment}: node {finding.node}: {finding.text}."
-        elif finding.kind in {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED, FindingKind.INTERNAL_ERROR}:
+        elif finding.kind in _EXPLAINED_KINDS:
             yield f"Environment {finding.environment}: {finding.text}."
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:
     ids_by_note: dict[str, list[str]] = {}
     for environment_id, summary in export.deployments.items():
-        findings = (finding for finding in export.findings if finding.environment == environment_id)
+        findings = [finding for finding in export.findings if finding.environment == environment_id]
+        if any(finding.kind is FindingKind.PLUGIN_DISABLED for finding in findings):
+            continue  # `deploy` refuses to run until the plugin is enabled.
         refused_names = {finding.key for finding in findings if finding.key and can_spread(finding)}
         if summary.unknown_reason and summary.keys:
             note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."
@@ -192,7 +200,11 @@ def _explain_missing_status(export: StatusExport) -> None:
             " It has not been synced with this state directory."
         )
     for environment in export.environments:
-        if environment.status is None:
+        if environment.status is not None or export.skipped_nodes.get(environment.environment):
+            continue
+        if environment.status_details and not environment.nodes.count:
+            show_note(f"Environment {environment.environment}: {environment.status_details}.")
+        else:
             show_note(
                 f"The status of environment {environment.environment} is unknown until its nodes' files are synced."
                 " A sync from Nailgun does not read them."

@@ -263,7 +263,12 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
     groups = group_findings(environment.findings)
     if len(groups) < len(environment.findings):
         findings += f" with {format_count(len(groups), 'cause')}"
-    yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
+    if environment.outcome == SKIPPED:
+        findings += f" (skipped: {environment.text})"
+    elif environment.text and environment.last_completed == environment.finished:
+        # The text of a check that could not be completed is already among its findings.
+        findings += f" ({environment.text})"
+    yield f"{prefix} {findings}"
     for group in groups:
         text = replace_parameter_names(group[0].text)
         example_label = "for example, " if len({finding.text for finding in group}) > 1 else ""

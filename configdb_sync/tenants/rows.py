@@ -304,14 +304,12 @@ def _select_details(owner_number: int, *, is_tenant: bool) -> sa.Select[Any]:
 
 def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> str | None:
     """Return the counts of the owner's data sources, followed by their details, worst first."""
-    if owner.counts.details is None:
-        return None
     is_tenant = isinstance(owner, Tenant)
     statement = _select_details(owner.number, is_tenant=is_tenant)
     names_by_cause = defaultdict(list)
     for environment_id, name, details in connection.execute(statement):
         names_by_cause[environment_id, details].append(name)
-    texts = [owner.counts.details]
+    texts = [owner.counts.details] if owner.counts.details else []
     for (environment_id, details), names in names_by_cause.items():
         subject = names[0] + (f" and {len(names) - 1} more" if names[1:] else "")
         texts.append(

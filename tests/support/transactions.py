@@ -166,10 +166,29 @@ class TransactionEngine:
         for transaction in self.transactions.values():
             transaction.is_hidden |= transaction is deleted or transaction.parent is deleted
 
-    def stop(self) -> None:
-        """Do what ``fuel stop`` does on 9.2. The rows stay as they are, and the transaction and its nodes are ready."""
+    def reset(self) -> None:
+        """Do Nailgun's part of Reset Environment. It deletes all transactions, and treats offline nodes as erased."""
+        self.transactions.clear()
+        self.add_transaction("reset_environment")
+        self.cluster["status"] = "new"
+        for node in self.get_nodes():
+            node |= {"status": "discover", "pending_addition": True, "pending_deletion": False}
+
+    def provision(self, nodes: list[JSONObject], status: str = "provisioned") -> None:
+        """Do Nailgun's part of provisioning. ``status`` is ``error`` after a failure, and ``discover`` after a stop."""
+        self.add_transaction("provision", "error" if status == "error" else "ready")
+        self.cluster["status"] = {"error": "error", "discover": "stopped"}.get(status, "partially_deployed")
+        for node in nodes:
+            error_type = "provision" if status == "error" else None
+            node |= {"status": status, "error_type": error_type, "pending_addition": status == "discover"}
+
+    def stop(self, node_status: str = "ready") -> None:
+        """Do what ``fuel stop`` does on 9.2. The rows stay as they are, and the transaction is ready.
+
+        Its nodes are ``stopped`` after Deploy Changes, and ``ready`` after a run of selected tasks.
+        """
         for transaction in self._list_running():
-            _set_statuses(transaction.nodes, "ready")
+            _set_statuses(transaction.nodes, node_status)
             self._end(transaction, "ready", None)
         self.cluster["status"] = "stopped"
         self.add_transaction("stop_deployment")

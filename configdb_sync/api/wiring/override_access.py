@@ -12,7 +12,7 @@ from datetime import datetime
 from functools import cache, partial
 from typing import TypeVar
 
-from configdb_sync.api.wiring.deleted_environments import check_removed_nodes
+from configdb_sync.api.wiring.fuel_state import check_nodes
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
@@ -59,7 +59,7 @@ def open_editor(
     # Scanning the Puppet manifests takes seconds, so do it before acquiring the lock.
     reader_map = load_reader_map(session, environment_id) if with_readers else None
     if with_readers:
-        check_removed_nodes(session, environment_id)
+        check_nodes(session, environment_id)
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
         check_writable = None if dry_run else stack.enter_context(_lock_and_update_status(session, environment_id))

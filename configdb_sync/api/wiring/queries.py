@@ -67,7 +67,8 @@ def _describe_missing_nodes(session: Session, environment_id: int, node_ids: Seq
     # Imported lazily, because the module loads the clients for every kind of node source.
     from configdb_sync.api.wiring.sources import can_forget_nodes
 
-    note = f"The result includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
+    names = format_names(node_ids)
+    note = f"The result includes old data of nodes that were erased or that the last full sync did not find: {names}."
     if can_forget_nodes(session, environment_id):
         return f"{note} To drop removed nodes, see `configdb-sync node forget --env {environment_id}`."
     return f"{note} Check that those nodes are running. To drop the data of removed nodes, first configure Nailgun."

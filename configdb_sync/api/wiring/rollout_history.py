@@ -17,7 +17,6 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
-from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.storage import OverrideStorage
@@ -26,12 +25,12 @@ from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import UnknownNameError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import record_outages
-from configdb_sync.operations.findings.model import BLOCKED_KINDS
+from configdb_sync.operations.findings.model import BLOCKED_KINDS, ROLLOUT_KINDS
 from configdb_sync.operations.findings.store import FindingStore
 
-_GLOBALS_FILE = f"{GLOBALS}.yaml"
 _POLL_SECONDS = 10.0
 
 
@@ -101,6 +100,20 @@ def review_history(
             history.confirm_deployed(nodes, health)
 
 
+def forget_erased_nodes(session: Session, database: Database, environment_id: int) -> None:
+    """Delete the rollout history of erased nodes without contacting any node. Raises ``ConfigDBSyncError`` (U48)."""
+    open_findings = FindingStore(database, session.clock).list_open(environment_id)
+    has_history = any(finding.kind in ROLLOUT_KINDS for finding in open_findings)
+    if not has_history or not ErasedNodeStore(database, environment_id).load():
+        return
+    if is_rollout_locked(database, session.state.path, environment_id, host=socket.gethostname(), clock=session.clock):
+        return
+    session = session.for_environment(environment_id, offline=True)
+    if nailgun := session.connect_nailgun(fail_fast=True):
+        with nailgun:
+            _open_history(session, database, environment_id).forget_reinstalled(nailgun.list_nodes(environment_id))
+
+
 def forget_reinstalled_nodes(session: Session, run: Run) -> None:
     """Before the ``pre`` stage syncs, delete the rollout history of the nodes that Fuel has just installed.
 
@@ -142,7 +155,7 @@ def _find_erased_nodes(run: Run, node_ids: Collection[str]) -> set[str]:
         if isinstance(snapshot, SkippedNode):
             is_erased = snapshot.is_undeployed
         elif isinstance(snapshot, NodeSnapshot):
-            is_erased = _GLOBALS_FILE not in snapshot.files and snapshot.find_error(_GLOBALS_FILE) is None
+            is_erased = not snapshot.has_globals
         else:
             continue
         if is_erased:

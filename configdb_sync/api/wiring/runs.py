@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from configdb_sync.api.wiring.fuel_state import check_plugin
 from configdb_sync.api.wiring.node_selection import select_node_ids
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
@@ -260,6 +261,8 @@ class SyncJob:
             warn_about_other_tenant(self._session, self._options.environment)
         with steps.attempt(Step.FINDINGS):
             self._report_missed_stages()
+            if self._options.stage is None and not self._options.is_narrowed:
+                check_plugin(self._session, self._options.environment)
         with steps.attempt(Step.NOTIFICATIONS):
             self._report_unverified_changes(report, source)
         with steps.attempt(Step.COUNTS):

@@ -49,6 +49,7 @@ from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.engine import with_key_file
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.keyring import Keyring
 from configdb_sync.infrastructure.store.records import load_fqdns
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
@@ -221,11 +222,12 @@ class Session:
         """
         with closing(self.open_database()) as database:
             removed_ids = RemovedNodeStore(database, environment_id).load()
+            erased_ids = ErasedNodeStore(database, environment_id).load()
             fqdns = {} if client.get_capabilities().supports_level_listing else load_fqdns(database, environment_id)
         inventory = load_inventory(
             client, environment_id, levels=self.settings.levels, data_sources=self.settings.data_sources, fqdns=fqdns
         )
-        return inventory.mark_as_removed(removed_ids)
+        return inventory.mark_as_missing(erased_ids).mark_as_removed(removed_ids)
 
     def connect_nailgun(self, *, fail_fast: bool = False) -> NailgunClient | None:
         """Return a Nailgun client, or None if Nailgun is not configured.

@@ -9,6 +9,7 @@ import logging
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
 
+from configdb_sync.api.wiring.fuel_state import check_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import store_status, update_status
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
@@ -118,6 +119,9 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
         finally:
             if tracker.store.read_stamp() != stamp:
                 update_status(session, environment_id)
+        if tracker.store.read_stamp() != stamp:
+            # Fuel has run a transaction, which may have erased nodes.
+            check_nodes(session, environment_id)
         summary = tracker.summarize()
         record_deployments(FindingStore(tracker.database, session.clock), environment_id, summary)
         return summary

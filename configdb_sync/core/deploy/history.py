@@ -14,7 +14,7 @@ from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import READY, UNDEPLOYED_STATUSES
+from configdb_sync.fuel.nailgun.node_list import READY, is_undeployed
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class RolloutHistory:
             nodes: All nodes of the environment.
             erased_ids: Nodes that were reinstalled, although their status in Nailgun no longer shows it.
         """
-        reinstalled_ids = {*erased_ids, *(node.uid for node in nodes if node.status in UNDEPLOYED_STATUSES)}
+        reinstalled_ids = {*erased_ids, *(node.uid for node in nodes if is_undeployed(node))}
         deployed_ids = {node.uid for node in nodes} - reinstalled_ids
         if deployed_ids and not reinstalled_ids:
             return

@@ -136,7 +136,8 @@ class Inventory:
         nodes: The existing nodes, ordered by ID.
         data_sources: The ``data_sources`` setting of the last sync.
         vacant_levels: ConfigDB levels that do not belong to an existing node. They may still hold raw overrides.
-        missing_ids: The nodes that the last full sync did not find. They may have been removed or just powered off.
+        missing_ids: The nodes that the last full sync did not find. They may have been removed or just powered off. The
+            nodes that Fuel has erased are missing too.
         removed_nodes: Nodes that no longer exist, but whose data has not been deleted with ``node forget``. Selecting a
             role or all nodes does not include them, but they can be selected by name.
     """
@@ -157,6 +158,11 @@ class Inventory:
     def stored_nodes(self) -> tuple[Node, ...]:
         """All nodes with data in ConfigDB, including removed nodes."""
         return (*self.nodes, *self.removed_nodes)
+
+    def mark_as_missing(self, node_ids: Collection[str]) -> Inventory:
+        """Return a copy of the inventory in which the given nodes are missing too."""
+        missing_ids = {*self.missing_ids, *node_ids}
+        return replace(self, missing_ids=tuple(node.id for node in self.nodes if node.id in missing_ids))
 
     def mark_as_removed(self, removed_ids: Collection[str]) -> Inventory:
         """Return a copy of the inventory with the given nodes marked as removed. See ``store.removed_nodes``."""

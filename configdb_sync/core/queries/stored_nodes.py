@@ -156,7 +156,9 @@ class StoredNodes:
             page = NodeValuesPage(list(map(NodeValues, nodes)), {})
         warnings = dict(page.warnings)
         if missing_ids := [node.id for node in nodes if node.id in self.inventory.missing_ids]:
-            warnings["the last full sync did not find these nodes, so their data may be outdated"] = missing_ids
+            warnings[
+                "these nodes were erased, or the last full sync did not find them, so their data may be outdated"
+            ] = missing_ids
         return NodeValuesPage(page.nodes, warnings, nodes[-1].id if has_next_page else None)
 
     def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:

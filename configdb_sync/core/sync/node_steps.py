@@ -8,9 +8,11 @@ from functools import cache, partial
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.optional_steps import Step
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layouts import NodeFacts, extract_facts
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.plugin_secrets import find_plugin_blocks
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.sync.attribute.base_values import NodeValues
@@ -32,7 +34,9 @@ from configdb_sync.core.sync.read.node_identity import NodeIdentifier
 from configdb_sync.core.sync.report.debug_log import log_attribution, log_decision
 from configdb_sync.core.sync.write.apply import NodeWork
 from configdb_sync.errors import ConfigDBSyncError, NodeError
+from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
+from configdb_sync.fuel.nodes.selection import NOT_DEPLOYED_REASON
 
 
 def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWork:
@@ -44,6 +48,8 @@ def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWo
     if isinstance(snapshot, NodeError):
         log_failure(snapshot.node or "?", "all files", snapshot)
         return NodeWork(NodePlan(snapshot.node or "?", problems=(snapshot.detach(),)))
+    if not isinstance(snapshot, SkippedNode) and _awaits_globals_task(context, snapshot):
+        snapshot = SkippedNode(snapshot.node_id, {}, {}, NOT_DEPLOYED_REASON, None, is_undeployed=True)
     if isinstance(snapshot, SkippedNode):
         log_step(snapshot.node_id, "skipped", snapshot.reason)
         plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
@@ -55,6 +61,21 @@ def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWo
         context.breaker.record_failure(error)
         log_failure(snapshot.node_id, "all files", error)
         return NodeWork(NodePlan(snapshot.node_id, problems=(error.with_context(node=snapshot.node_id),)))
+
+
+def _awaits_globals_task(context: RunContext, snapshot: NodeSnapshot) -> bool:
+    """Return whether a node's first deployment since its installation ended before the ``globals`` task (U48).
+
+    Syncing such a node would report its missing files as edits, or create them only to hold overrides.
+    """
+    run, node_id = context.run, snapshot.node_id
+    is_needed = run.options.stage is Stage.PRE or node_id in run.options.nodes
+    if snapshot.has_globals or is_needed or not run.source.supports_writes:
+        return False
+    if run.node_list is not None and run.node_list.statuses.get(node_id) in FAILED_STATUSES:
+        return True
+    # Nailgun reports a node as ready after any successful task, so its status does not prove that `globals` has run.
+    return run.options.stage is None and node_id in context.erased_ids and GLOBALS in context.records.load(node_id)
 
 
 def _plan_documents(node: OpenNode) -> NodeWork:
@@ -73,6 +94,9 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     identifier, rules = NodeIdentifier(node.context.run), node.context.rules.rule_set.rules
     plan.inventory_node, role_warnings = identifier.build_node(facts, node.remote.levels, rules)
     plan.warnings += role_warnings
+    plan.is_undeployed = (
+        node.options.stage is Stage.PRE and GLOBALS in node.records.local and not node.snapshot.has_globals
+    )
     plan.uses_hiera_backend = _uses_hiera_backend(facts)
     for base_document in node.base_documents.values():
         plan.plugin_blocks += find_plugin_blocks(base_document.values)

@@ -98,7 +98,8 @@ class NodePlan:
         problems: The errors that prevent the node or some of its documents from being synced.
         is_skipped: Whether the node was skipped. The reason is in ``notes``.
         is_silent: Whether the node was skipped because it did not respond.
-        is_undeployed: Whether the node was skipped because it is new or was reset, and so has no Hiera files.
+        is_undeployed: Whether the node is new or was erased, and Fuel has not written its settings yet. Only the
+            ``pre`` stage syncs such a node.
         inventory_node: The node's names and roles, if they are known.
         failed_override_files: The paths of files that failed during planning. Only files that contain or may need an
             override are listed.
@@ -149,6 +150,7 @@ class PlanBuilder:
     unchanged_sources: list[str] = field(default_factory=list)
     unsafe_changes: list[UnsafeChange] = field(default_factory=list)
     warnings: list[OverrideWarning] = field(default_factory=list)
+    is_undeployed: bool = False
     inventory_node: Node | None = None
     failed_override_files: list[str] = field(default_factory=list)
     doubtful_secret_files: list[str] = field(default_factory=list)

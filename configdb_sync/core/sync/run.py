@@ -41,6 +41,7 @@ from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, No
 from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.records import RecordStore, load_fqdns
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import Problem, RunJournal
@@ -298,6 +299,7 @@ class Run(RunInputs):
             deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
             fingerprints=records.load_fingerprints(),
             approved_changes=approved_changes,
+            erased_ids=ErasedNodeStore(self.database, options.environment).load(),
         )
         return context, node_ids
 

@@ -110,6 +110,7 @@ class NailgunNode:
     name: str | None = None
     pending_addition: bool = False
     pending_roles: tuple[str, ...] = ()
+    error_type: str | None = None
 
     @property
     def uid(self) -> str:
@@ -216,6 +217,7 @@ class _NodeBody(msgspec.Struct):
     name: Json = None
     pending_addition: bool = False
     pending_roles: tuple[str, ...] = ()
+    error_type: str | None = None
 
     def __post_init__(self) -> None:
         # Any empty value means that the node has no FQDN yet.
@@ -356,6 +358,7 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
             name=node.name if isinstance(node.name, str) else None,
             pending_addition=node.pending_addition,
             pending_roles=node.pending_roles,
+            error_type=node.error_type,
         )
     return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
 

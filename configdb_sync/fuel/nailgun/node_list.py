@@ -19,13 +19,19 @@ READY = "ready"
 FAILED_STATUSES = frozenset({"error", "stopped"})
 """The statuses of a node whose last deployment did not finish."""
 
-UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
+_UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
 """The statuses of a node on which no task has run since it was added or reset."""
 
 _SKIP_REASONS = {
     "discover": "the node has no operating system yet",
     "provisioning": "the node's operating system is being installed",
 }
+
+
+def is_undeployed(node: NailgunNode) -> bool:
+    """Return whether no task has run on a node since it was added, reset or reinstalled."""
+    has_failed_provisioning = node.status == "error" and node.error_type == "provision"
+    return node.status in _UNDEPLOYED_STATUSES or has_failed_provisioning
 
 
 def get_skip_reason(node: NailgunNode) -> str | None:

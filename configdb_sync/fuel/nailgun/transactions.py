@@ -100,6 +100,11 @@ class Transaction:
         return self.name in {"deployment", _DRY_RUN_NAME}
 
     @property
+    def is_reset(self) -> bool:
+        """Whether the transaction is Reset Environment, which erases all nodes and deletes the earlier transactions."""
+        return self.name == "reset_environment"
+
+    @property
     def is_real_deployment(self) -> bool:
         """Whether the transaction runs deployment tasks and is not a dry run."""
         return self.has_history and not self.is_dry_run

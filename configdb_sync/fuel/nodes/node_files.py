@@ -33,6 +33,7 @@ NEW_FILE_MODE = 0o640
 """The mode of new files. They may contain passwords, so this is the stricter of the two modes that Fuel uses."""
 
 YAML_SUFFIX = ".yaml"
+_GLOBALS_FILE = "globals.yaml"
 UNPRINTABLE_NAME_MESSAGE = "the name is not printable UTF-8"
 
 _COPY_SUFFIX = re.compile(r"\.broken-[0-9a-f]{12}\Z")
@@ -100,6 +101,11 @@ class NodeSnapshot:
     hiera_yaml: bytes | None = field(default=None, repr=False, kw_only=True)
     option_types: frozenset[str] = field(default=frozenset(), kw_only=True)
 
+    @property
+    def has_globals(self) -> bool:
+        """Whether ``globals.yaml`` exists, even if it is unreadable. Fuel writes it in a node's first deployment."""
+        return _GLOBALS_FILE in self.files or self.find_error(_GLOBALS_FILE) is not None
+
     def find_error(self, path: str) -> NodeFileError | None:
         """Return the read error for ``path`` or one of its parent directories, or None."""
         components = path.split("/")
@@ -111,7 +117,7 @@ class NodeSnapshot:
 class SkippedNode(NodeSnapshot):
     """A node that the sync skips without an error. ``reason`` is the explanation that is shown to the user.
 
-    ``is_undeployed`` is true if the node has no Hiera files, because it is new or was reset.
+    ``is_undeployed`` is true if the node is new or was erased, and Fuel has not written its settings yet.
     """
 
     reason: str

@@ -12,8 +12,11 @@ from functools import cached_property
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import NodeError, NotDeployedError
-from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, UNDEPLOYED_STATUSES, NailgunNodeList, get_skip_reason
+from configdb_sync.fuel.nailgun.model import NailgunNode
+from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, NailgunNodeList, get_skip_reason, is_undeployed
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
+
+NOT_DEPLOYED_REASON = "the node has not been deployed yet"
 
 
 def is_awaiting_deployment(outcome: NodeSnapshot | NodeError, status: str | None) -> bool:
@@ -28,6 +31,10 @@ def is_awaiting_deployment(outcome: NodeSnapshot | NodeError, status: str | None
         # Without Nailgun, treat a node as deployed if /etc/hiera exists, even if the directory is empty.
         return status is not None and not outcome.files
     return isinstance(outcome, NotDeployedError)
+
+
+def _has_no_operating_system(node: NailgunNode) -> bool:
+    return is_undeployed(node) and get_skip_reason(node) is not None
 
 
 @dataclass(frozen=True)
@@ -58,6 +65,8 @@ class SelectedNodes:
 
     @cached_property
     def _reachable_ids(self) -> frozenset[str]:
+        if self.node_list and self.member_ids and all(map(_has_no_operating_system, self.node_list.nodes)):
+            return frozenset()  # The nodes reboot after a reset, so it is not an error if none of them responds.
         node_ids = frozenset(self.source.list_ids())
         ignored_ids = frozenset() if self.member_ids is None else node_ids.difference(self.member_ids)
         if ignored_ids:
@@ -85,7 +94,7 @@ class SelectedNodes:
         node = self.node_list.by_id.get(node_id) if self.node_list else None
         if node is not None and (reason := get_skip_reason(node)):
             text = f"Nailgun reports that {reason} (status {node.status})"
-            return SkippedNode(node_id, {}, {}, text, node.fqdn, is_undeployed=node.status in UNDEPLOYED_STATUSES)
+            return SkippedNode(node_id, {}, {}, text, node.fqdn, is_undeployed=is_undeployed(node))
         if node_id in self._reachable_ids:
             return None
         if node is None:
@@ -100,7 +109,7 @@ class SelectedNodes:
         node = self.node_list.by_id.get(node_id) if self.node_list else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
         if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
-            return SkippedNode(node_id, {}, {}, "the node has not been deployed yet", fqdn, is_undeployed=True)
+            return SkippedNode(node_id, {}, {}, NOT_DEPLOYED_REASON, fqdn, is_undeployed=True)
         return outcome
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:

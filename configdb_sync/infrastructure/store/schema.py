@@ -131,6 +131,7 @@ NODES = sa.Table(
     sa.Column("fqdn", sa.Text, nullable=False),
     sa.Column("run", sa.Text, nullable=False),
     sa.Column("unchecked", sa.Boolean, nullable=False, server_default=sa.false()),
+    sa.Column("erased", sa.Boolean, nullable=False, server_default=sa.false()),
 )
 
 REMOVED_NODES = sa.Table(

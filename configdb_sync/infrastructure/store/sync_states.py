@@ -18,6 +18,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.infrastructure.store.database import Database, cache_statement
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import (
     FAILED,
@@ -153,14 +154,15 @@ class MatrixInput:
 def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
     """Return a value that callers can compare to detect changes to an environment's per-node sync states.
 
-    The value is cheap to compute. It consists of the latest sync run, its progress, the removed nodes, and the row
-    counts of the underlying tables.
+    The value is cheap to compute. It consists of the latest sync run, its progress, the removed and erased nodes, and
+    the row counts of the underlying tables.
     """
     latest_runs = run_store.list_recent(environment_id, limit=1)
     removed_ids = RemovedNodeStore(database, environment_id).load()
+    erased_ids = ErasedNodeStore(database, environment_id).load()
     query, parameters = _select_row_counts(environment_id), {"run": latest_runs[0].id if latest_runs else ""}
     row_counts = database.read(lambda connection: connection.execute(query, parameters).one())
-    return (*latest_runs, removed_ids, *row_counts)
+    return (*latest_runs, removed_ids, erased_ids, *row_counts)
 
 
 @cache_statement
@@ -185,6 +187,8 @@ def read_matrix(
 ) -> SyncMatrix:
     """Return the sync state of each data source on each node of an environment, omitting removed nodes.
 
+    An erased node has no files, so it has a row only if it has failed.
+
     Args:
         data_sources: Data sources to include even if they have no sync records.
         watch_problems: The failures that the watcher has found, by node ID. They are treated like sync failures.
@@ -199,6 +203,10 @@ def read_matrix(
     for node_id in RemovedNodeStore(database, environment_id).load():
         for by_node in (fqdns, documents, problems):
             by_node.pop(node_id, None)
+    for node_id in ErasedNodeStore(database, environment_id).load():
+        documents.pop(node_id, None)
+        if node_id not in problems:
+            fqdns.pop(node_id, None)
     runs = _list_last_runs_of_nodes(run_store, environment_id, set(fqdns))
     inputs = MatrixInput(fqdns, documents, problems, runs, run_store.get_awaited_runs(environment_id))
     return build_matrix(environment_id, inputs, data_sources)

@@ -19,6 +19,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import generate_request_id
 from configdb_sync.infrastructure.store.database import Database, cache_statement
+from configdb_sync.infrastructure.store.erased_nodes import select_erased_ids
 from configdb_sync.infrastructure.store.removed_nodes import select_removed_ids
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, TRACKED_NODES
 
@@ -114,8 +115,13 @@ class TrackedNodeStore:
         self.database.write(lambda connection: connection.execute(statement))
 
     def count_keys(self) -> DeploymentCounts:
-        """Return the number of overridden keys in each state, summed over all nodes that have not been removed."""
+        """Return the number of overridden keys in each state, summed over all but the removed and erased nodes."""
         return DeploymentCounts(*self._sum_columns(DeploymentCounts._fields, with_removed=False))
+
+    def load_uncounted_ids(self) -> frozenset[str]:
+        """Return the IDs of the removed and erased nodes, whose rows do not describe anything that exists."""
+        query = _select_uncounted_ids(self.environment_id)
+        return self.database.read(lambda connection: frozenset(connection.scalars(query)))
 
     def read_stamp(self) -> int:
         """Return a number that is cheap to read and changes whenever a row changes. Return 0 if there are no rows."""
@@ -160,7 +166,12 @@ def _select_bodies(environment_id: int) -> sa.Select[Any]:
 def _select_sums(environment_id: int, names: tuple[str, ...], *, with_removed: bool) -> sa.Select[Any]:
     query = sa.select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names))
     query = query.where(TRACKED_NODES.c.environment == environment_id)
-    return query if with_removed else query.where(TRACKED_NODES.c.node.not_in(select_removed_ids(environment_id)))
+    return query if with_removed else query.where(TRACKED_NODES.c.node.not_in(_select_uncounted_ids(environment_id)))
+
+
+@cache_statement
+def _select_uncounted_ids(environment_id: int) -> sa.CompoundSelect[Any]:
+    return sa.union(select_removed_ids(environment_id), select_erased_ids(environment_id))
 
 
 @cache_statement

@@ -23,6 +23,7 @@ from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import DecisionRequiredError
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import Problem, RunStore, StoredRun
 from configdb_sync.infrastructure.store.sync_states import clear_failures, save_unchecked_ids
@@ -41,7 +42,7 @@ from configdb_sync.operations.findings.model import (
     BLOCKED_KINDS,
     DIFFERING_FILE_KINDS,
     FILE_KINDS,
-    JOURNAL_KINDS,
+    FUEL_KINDS,
     Finding,
     FindingKind,
 )
@@ -67,7 +68,8 @@ def record_sync(run: Run, report: Report) -> None:
         nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped}
     synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
     # An expired rule's value remains in any file that was skipped, so only a complete sync resolves its finding.
-    is_complete = options.stage is not Stage.PRE and synced_ids >= set(run.nodes.list_ids())
+    erased_ids = {node.plan.node for node in report.nodes if node.plan.is_undeployed}
+    is_complete = options.stage is not Stage.PRE and synced_ids | erased_ids >= set(run.nodes.list_ids())
 
     def is_fixed(finding: Finding) -> bool:
         if finding.node:
@@ -86,6 +88,7 @@ def record_sync(run: Run, report: Report) -> None:
     record_removed_nodes(store, environment_id, report.removed_ids)
     if can_evaluate_nodes(run):
         plans = [node.plan for node in report.nodes]
+        _record_installations(store, environment_id, plans)
         _record_skipped_nodes(store, environment_id, plans, report.missing_ids)
         for last_run in RunStore(run.database, run.clock).list_recent(environment_id, 1):
             _clear_sync_failures(store, last_run, (plan for plan in plans if plan.is_skipped))
@@ -100,6 +103,7 @@ def record_sync(run: Run, report: Report) -> None:
         *find_uploaded_edits(environment_id, nodes.values()),
     ]
     if options.stage is not None:
+        record_plugin_state(store, environment_id, is_at_risk=False)
         # A stage can succeed despite node errors, and operators rarely read the log of a successful deployment. Report
         # these errors as findings so that they are noticed.
         findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
@@ -165,8 +169,7 @@ def _clear_sync_failures(store: FindingStore, last_run: StoredRun, plans: Iterab
 def _is_over(problem: Problem, node: NodePlan) -> bool:
     """Return whether a new plan for a readable or skipped node shows that a problem no longer exists."""
     if node.is_skipped:
-        # An offline node is not expected to respond, but only a reset gets rid of its broken files.
-        return node.is_undeployed or not problem.concerns_file
+        return not problem.concerns_file  # An offline node is not expected to respond, but it keeps its broken files.
     if any(error.data_source == problem.data_source for error in node.problems):
         return False
     # A plan cannot show that a write would succeed, only that it is no longer needed.
@@ -176,10 +179,7 @@ def _is_over(problem: Problem, node: NodePlan) -> bool:
 def _record_skipped_nodes(
     store: FindingStore, environment_id: int, nodes: Collection[NodePlan], missing_ids: Collection[str]
 ) -> None:
-    """Record the nodes that could not be checked, and resolve the findings about files that a reset has erased."""
-    if undeployed_ids := {node.node for node in nodes if node.is_undeployed}:
-        kinds = {FindingKind.NODE_FAILED, *DIFFERING_FILE_KINDS}
-        store.resolve(environment_id, lambda finding: finding.node in undeployed_ids and finding.kind in kinds)
+    """Record the nodes that could not be checked."""
     skipped_ids = {*missing_ids, *(node.node for node in nodes if node.is_skipped)}
     save_unchecked_ids(store.database, environment_id, skipped_ids, {node.node for node in nodes} - skipped_ids)
 
@@ -290,10 +290,56 @@ def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: 
         # Invalidate the cached key counts, which were not updated for these nodes while they were marked as removed.
         TrackedNodeStore(store.database, environment_id).save_validity_marker(None)
     nodes.update(set(removed_ids) - old_ids, returned_ids)
-    if removed_ids:
-        # An interrupted batch must still be finished, even if its nodes were removed.
+    _resolve_node_findings(store, environment_id, removed_ids)
+
+
+def record_erased_nodes(store: FindingStore, environment_id: int, erased_ids: Collection[str]) -> None:
+    """Mark nodes as erased, and forget their findings and sync failures (U48). See ``store.erased_nodes``."""
+    if not erased_ids:
+        return
+    nodes = ErasedNodeStore(store.database, environment_id)
+    nodes.update(set(erased_ids) - nodes.load())
+    _resolve_node_findings(store, environment_id, erased_ids)
+    for last_run in RunStore(store.database, store.clock).list_recent(environment_id, 1):
+        clear_failures(store.database, last_run, erased_ids, lambda _node_id, _problem: True)
+
+
+def record_planned_nodes(store: FindingStore, plan: Plan) -> None:
+    """Record which nodes a watch cycle has found to be erased, or to be deployed again (U48)."""
+    # A node stays marked until it is synced, so that the sync does not mistake its lost files for manual edits.
+    _record_installations(store, plan.environment, [node for node in plan.nodes if not node.has_changes])
+
+
+def _record_installations(store: FindingStore, environment_id: int, plans: Collection[NodePlan]) -> None:
+    """Mark the nodes that have no settings as erased, and clear the mark of the nodes that have settings again."""
+    record_erased_nodes(store, environment_id, {plan.node for plan in plans if plan.is_undeployed and plan.is_skipped})
+    # The `pre` stage has synced these nodes, so their findings and failures are new, and must be kept.
+    reinstalled_ids = {plan.node for plan in plans if plan.is_undeployed and not plan.is_skipped}
+    nodes = ErasedNodeStore(store.database, environment_id)
+    deployed_ids = nodes.load().intersection(plan.node for plan in plans if plan.inventory_node) - reinstalled_ids
+    if deployed_ids:
+        # Invalidate the cached key counts, which were not updated for these nodes while they were marked as erased.
+        TrackedNodeStore(store.database, environment_id).save_validity_marker(None)
+    nodes.update(reinstalled_ids, deployed_ids)
+
+
+def _resolve_node_findings(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
+    if node_ids:
+        # An interrupted batch must still be finished, even if its nodes are gone.
         kept_kind = FindingKind.ROLLOUT_INTERRUPTED
-        store.resolve(environment_id, lambda finding: finding.node in removed_ids and finding.kind is not kept_kind)
+        store.resolve(environment_id, lambda finding: finding.node in node_ids and finding.kind is not kept_kind)
+
+
+def record_plugin_state(store: FindingStore, environment_id: int, *, is_at_risk: bool) -> None:
+    """Open or resolve the finding that overrides are at risk, because the plugin is disabled in Fuel (U48)."""
+    if not is_at_risk:
+        store.resolve(environment_id, lambda finding: finding.kind is FindingKind.PLUGIN_DISABLED)
+        return
+    text = (
+        "the plugin is disabled, so Fuel's deployments remove the overrides from the nodes; tick ConfigDB"
+        " synchronization in the environment's Settings, under Other, and press Deploy Changes"
+    )
+    store.save(environment_id, [Finding(environment_id, FindingKind.PLUGIN_DISABLED, text)], lambda _: False)
 
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:
@@ -349,7 +395,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
             return False  # Only a sync repeats the step that failed.
         # A plan contains no deployment information. Deployment findings are updated from Nailgun's history and the
         # rollout journal instead.
-        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.STAGE_MISSED, *JOURNAL_KINDS}:
+        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, *FUEL_KINDS}:
             return False
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:

@@ -13,7 +13,8 @@ import msgspec
 
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.names import format_names, natural_sort_key
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.overrides.blocking import FAILURE_HINT, NOT_BLOCKED
 from configdb_sync.errors import identify_cause
 
@@ -46,6 +47,7 @@ class FindingKind(StrEnum):
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
     NODES_UNAVAILABLE = "nodes-unavailable"
     ENVIRONMENT_DELETED = "environment-deleted"
+    PLUGIN_DISABLED = "plugin-disabled"
     NOT_WATCHED = "not-watched"
 
 
@@ -55,6 +57,8 @@ DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
 """The finding kinds that indicate that a file contains values that are not in ConfigDB."""
 JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRUPTED})
 """The finding kinds that are derived from the rollout journal. They set the environment's status to ``ERROR``."""
+FUEL_KINDS = JOURNAL_KINDS | {FindingKind.STAGE_MISSED, FindingKind.PLUGIN_DISABLED}
+"""The finding kinds that come from Nailgun or the rollout journal. A sync plan cannot detect them."""
 BLOCKED_KINDS = frozenset({FindingKind.VALUE_FAILED, FindingKind.ROLLOUT_UNFINISHED})
 """The finding kinds that explain why a change is blocked from reaching nodes (U39)."""
 ROLLOUT_KINDS = JOURNAL_KINDS | BLOCKED_KINDS | {FindingKind.STAGE_MISSED}
@@ -90,9 +94,12 @@ HEADLINES = {
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
     FindingKind.NODES_UNAVAILABLE: "the nodes are unreachable",
     FindingKind.ENVIRONMENT_DELETED: "the environment was deleted",
+    FindingKind.PLUGIN_DISABLED: "the plugin is disabled",
     FindingKind.NOT_WATCHED: "the environment cannot be checked",
 }
 """The notification headline for each finding kind."""
+UNCHECKED_TEXT, ERASED_TEXT = "could not be checked", "erased or new, and waiting for a deployment"
+"""The remarks about nodes that a check had to skip. They are not findings, because nothing is known to be wrong."""
 DRIFT_CHOICES = {"sync": "accept the edits", "node restore": "undo the edits"}
 """The commands that resolve drift, and their effects. Hints always list both, because the operator must choose."""
 NEXT_COMMANDS = {
@@ -186,6 +193,20 @@ def describe_failed_value(finding: Finding) -> str:
     if can_spread(finding):
         return finding.text
     return f"{finding.text}. The change will not be applied to more nodes; {FAILURE_HINT}"
+
+
+def describe_skipped_nodes(unchecked_ids: Collection[str], erased_ids: Collection[str]) -> str:
+    """Name the nodes that the findings say nothing about (U48). The result is empty if there are none.
+
+    >>> describe_skipped_nodes(["10", "2", "3"], erased_ids=["3"])
+    'nodes 2, 10: could not be checked; node 3: erased or new, and waiting for a deployment'
+    """
+    ids_by_text = {UNCHECKED_TEXT: set(unchecked_ids).difference(erased_ids), ERASED_TEXT: erased_ids}
+    return "; ".join(
+        f"{format_node_ids(sorted(node_ids, key=natural_sort_key))}: {text}"
+        for text, node_ids in ids_by_text.items()
+        if node_ids
+    )
 
 
 def describe_drift_choices(environment: object) -> str:

@@ -92,7 +92,8 @@ class OverrideFindings:
         """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
         if finding.kind in BLOCKED_KINDS:
             blocked_keys = {format_key(value.key) for attempt in self.attempts for value in attempt.values}
-            return bool(self._unexamined_nodes) and finding.key in blocked_keys
+            has_erased_nodes = any(node.is_undeployed for node in self.plan.nodes)
+            return (has_erased_nodes or bool(self._unexamined_nodes)) and finding.key in blocked_keys
         if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
         finding_fields = (finding.data_source, finding.level, finding.key)
@@ -100,11 +101,12 @@ class OverrideFindings:
 
     @cached_property
     def _unexamined_nodes(self) -> dict[str, Node | None]:
-        """The skipped and failed nodes in the plan, by ID. The value is None if the node is not in the inventory."""
+        """The skipped and failed nodes that have files, by ID. The value is None for a node outside the inventory."""
         nodes_by_id = {node.id: node for node in self.nodes}
         return {
             node.node: nodes_by_id.get(node.node)
             for node in self.plan.nodes
+            if not node.is_undeployed
             if node.is_skipped or not all(isinstance(problem, DecisionRequiredError) for problem in node.problems)
         }
 

@@ -55,7 +55,7 @@ class WatchRound:
 
     Attributes:
         outcome: The name of an exit code, or ``SKIPPED``, ``DELETED`` or ``FORGOTTEN``.
-        text: An explanation of the outcome.
+        text: An explanation of the outcome, or the nodes that were not checked.
         last_completed: The end time of the last cycle that produced a plan, or None if there was no such cycle.
         nodes: The number of nodes at ``last_completed``, or None.
         overrides: The number of overrides at ``last_completed``, or None.

@@ -23,7 +23,7 @@ from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, DeploymentState, TrackedNode
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
-from configdb_sync.operations.findings.model import HEADLINES, Finding, FindingKind
+from configdb_sync.operations.findings.model import ERASED_TEXT, HEADLINES, UNCHECKED_TEXT, Finding, FindingKind
 from configdb_sync.tenants.status import Status, StatusUpdate, describe_running_sync, join_details, rank_status
 from configdb_sync.tenants.task import DELETED_OWNER_PREFIX
 
@@ -35,6 +35,7 @@ STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
     FindingKind.ROLLOUT_INTERRUPTED: Status.ERROR,
     FindingKind.STAGE_MISSED: Status.ERROR,
     FindingKind.ENVIRONMENT_DELETED: Status.ERROR,
+    FindingKind.PLUGIN_DISABLED: Status.ERROR,
     FindingKind.PENDING: Status.BUILD,
     FindingKind.DRIFT: Status.BUILD,
     FindingKind.ROLLOUT_UNFINISHED: Status.BUILD,
@@ -67,6 +68,7 @@ _PHRASES = {
     FindingKind.NODES_UNAVAILABLE: "the watcher could not check the nodes, because they were unreachable",
     FindingKind.NOT_WATCHED: "the watcher could not check the nodes",
     FindingKind.ENVIRONMENT_DELETED: "the environment was deleted in Fuel",
+    FindingKind.PLUGIN_DISABLED: "the plugin is disabled, so Fuel's deployments remove the overrides",
 }
 _NODE_FAILURE_OUTCOMES = frozenset(
     code.name for code in (ExitCode.PARTIAL, ExitCode.UNSAFE, ExitCode.ENVIRONMENT, ExitCode.NODES)
@@ -82,10 +84,12 @@ class Evidence:
         matrix: The result of each file's last sync or check, and the latest run.
         owned_sources: The data sources in the tenant registry.
         findings: The open findings.
-        tracked_nodes: The states of the overridden keys, by node ID, without removed nodes.
+        tracked_nodes: The states of the overridden keys, by node ID, without removed and erased nodes.
         unchecked_ids: The nodes that their last sync or check skipped, for example because they were offline.
         checked_at: The time when the watcher last finished comparing the nodes with ConfigDB.
         has_failed_nodes: Whether any node failed in the latest run.
+        erased_ids: The nodes that have no settings until Fuel deploys them (U48).
+        has_removed_nodes: Whether any known node has been removed from the environment.
     """
 
     matrix: SyncMatrix
@@ -95,6 +99,8 @@ class Evidence:
     unchecked_ids: Collection[str] = ()
     checked_at: datetime | None = None
     has_failed_nodes: bool = False
+    erased_ids: Collection[str] = ()
+    has_removed_nodes: bool = False
 
 
 class Reason(NamedTuple):
@@ -204,7 +210,11 @@ def _iter_reasons(
         for problem in row.problems:
             yield from _explain_problem(row.node, problem, sources, evidence.owned_sources)
         if row.node in evidence.unchecked_ids:
-            yield Reason(Status.ACTIVE, "could not be checked", row.node)
+            yield Reason(Status.ACTIVE, UNCHECKED_TEXT, row.node)
+    for node_id in evidence.erased_ids:
+        yield Reason(Status.ACTIVE, ERASED_TEXT, node_id)
+    if evidence.has_removed_nodes and not (evidence.matrix.rows or evidence.erased_ids):
+        yield Reason(Status.ACTIVE, "all nodes have been removed")
     for node_id in sorted(evidence.tracked_nodes, key=natural_sort_key):
         yield from _explain_keys(node_id, evidence.tracked_nodes[node_id].apply_expiries(now))
     yield from _explain_findings(evidence.findings, evidence.tracked_nodes.values(), sources_by_node[None])

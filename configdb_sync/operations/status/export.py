@@ -50,6 +50,8 @@ class StatusExport:
     """The pending, synced and deployed key counts by environment ID. Environments without such keys are omitted."""
     findings: Sequence[Finding] = ()
     """The open findings of the environments."""
+    skipped_nodes: Mapping[int, str] = field(default_factory=dict)
+    """A description of the nodes that are erased or could not be checked, by environment ID. It may be empty."""
     obstacles: Sequence[Obstacle] = ()
     """The reasons why deployments fail, including those of environments that have no status."""
 

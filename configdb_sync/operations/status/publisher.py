@@ -12,6 +12,7 @@ from collections.abc import Mapping
 
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
 from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
@@ -40,14 +41,18 @@ def read_decision(history: StatusHistory, environment_id: int) -> Decision:
     now = history.clock.now()
 
     def decide() -> Decision:
-        removed_ids = RemovedNodeStore(database, environment_id).load()
-        nodes = {
-            node_id: node for node_id, node in tracker.load(with_inputs=False).items() if node_id not in removed_ids
-        }
-        has_failed_nodes = bool(matrix.latest_run and history.runs.count_failed_nodes([matrix.latest_run.id]))
-        return decide_status(
-            Evidence(matrix, owned_sources, findings, nodes, unchecked_ids, checked_at, has_failed_nodes), now
+        evidence = Evidence(
+            matrix,
+            owned_sources,
+            findings,
+            tracker.load_counted(),
+            unchecked_ids,
+            checked_at,
+            has_failed_nodes=bool(matrix.latest_run and history.runs.count_failed_nodes([matrix.latest_run.id])),
+            erased_ids=ErasedNodeStore(database, environment_id).load(),
+            has_removed_nodes=bool(RemovedNodeStore(database, environment_id).load()),
         )
+        return decide_status(evidence, now)
 
     version = (matrix_version, owned_sources, findings, tracker.store.read_stamp(), unchecked_ids, checked_at)
     cache_key = ("decision", environment_id)

@@ -48,9 +48,16 @@ from configdb_sync.operations.findings.lifecycle import (
     can_evaluate_nodes,
     record_check,
     record_checked_nodes,
+    record_planned_nodes,
     record_removed_nodes,
 )
-from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind, StoredFinding
+from configdb_sync.operations.findings.model import (
+    FUEL_KINDS,
+    Finding,
+    FindingKind,
+    StoredFinding,
+    describe_skipped_nodes,
+)
 from configdb_sync.operations.findings.overrides import OverrideFindings
 from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
 
@@ -118,7 +125,7 @@ class Watch:
 
     Attributes:
         open_run: Opens a sync run, which is used only to compute a plan.
-        refresh_deployments: Updates the deployment states of the overridden keys, and resolves their findings.
+        refresh_deployments: Updates the deployment states of the overridden keys, and the findings that depend on them.
         open_view: Opens the environment's overrides for reading.
         check_options: Checks the service options on the given nodes, and marks manually edited options as undeployed.
     """
@@ -184,15 +191,14 @@ class Watch:
             self._store, environment_id, findings, overrides, has_evaluated_nodes=plan_findings.has_evaluated_nodes
         )
 
-        # The caller has already updated the findings about rollouts, which a plan cannot detect.
-        rollout_findings = [
-            finding
-            for finding in self._store.list_open(environment_id)
-            if finding.kind in {*JOURNAL_KINDS, FindingKind.STAGE_MISSED}
-        ]
-        exit_code = get_findings_exit_code([*findings, *rollout_findings], plan_findings.failure)
-        failure_text = "" if plan_findings.failure is None else findings[0].text
-        watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
+        # The caller has already updated the findings that a plan cannot detect.
+        fuel_findings = [finding for finding in self._store.list_open(environment_id) if finding.kind in FUEL_KINDS]
+        exit_code = get_findings_exit_code([*findings, *fuel_findings], plan_findings.failure)
+        skipped_nodes = describe_skipped_nodes(
+            [node.node for node in nodes if node.is_skipped], [node.node for node in nodes if node.is_undeployed]
+        )
+        text = skipped_nodes if plan_findings.failure is None else findings[0].text
+        watch_round = WatchRound(environment_id, started_at, now, exit_code.name, text)
         if overrides is not None:
             watch_round = replace(watch_round, last_completed=now, **self._count_nodes_and_overrides(overrides))
         return replace(self._save_round(watch_round, exit_code), overwritten_ids=plan_findings.overwritten_ids)
@@ -212,6 +218,8 @@ class Watch:
                     # A sync has started, so the plan is outdated. The caller skips this check.
                     return _PlanFindings([])
                 record_removed_nodes(self._store, environment_id, plan.removed_ids)
+                if can_evaluate_nodes(run):
+                    record_planned_nodes(self._store, plan)
                 overrides, key_states = self._check_overrides(run, plan)
                 findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
                 if run.node_list is None:  # A node that Nailgun no longer lists was removed on purpose.

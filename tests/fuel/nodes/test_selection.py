@@ -77,3 +77,12 @@ def test_source_is_not_read_if_all_nodes_are_skipped() -> None:
         outcome.node_id for outcome in selection.read(selection.list_ids()) if isinstance(outcome, NodeSnapshot)
     ] == ["2"]
     assert source.read_ids == []
+
+
+def test_bus_is_not_searched_while_all_nodes_reboot_after_a_reset() -> None:
+    source = FakeNodes()
+    node_list = NailgunNodeList("x", 5, [replace(NODE, status="discover")])
+    selection = SelectedNodes(source, node_list, node_list.by_id)
+    (outcome,) = selection.read(selection.list_ids())
+    assert isinstance(outcome, SkippedNode)
+    assert (outcome.is_undeployed, source.list_calls) == (True, 0)

@@ -36,7 +36,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
-from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES, READY, UNDEPLOYED_STATUSES, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES, READY, get_skip_reason, is_undeployed
 from configdb_sync.fuel.nailgun.transactions import (
     PARENT_NAME,
     TaskStatus,
@@ -45,6 +45,7 @@ from configdb_sync.fuel.nailgun.transactions import (
     get_next_id,
     was_stopped,
 )
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 
 PENDING_SECONDS = 900.0
 """How long to wait for a transaction to start. In a large cloud, Nailgun needs several minutes to prepare it."""
@@ -97,7 +98,7 @@ class FuelTransactions:
         open_batch = self.journal.load().open_batch
         # A rollout discards the batch if its nodes have been erased, for example by Reset Environment.
         if open_batch and any(
-            node.uid in open_batch.batch.keys and node.status not in UNDEPLOYED_STATUSES for node in self.list_nodes()
+            node.uid in open_batch.batch.keys and not is_undeployed(node) for node in self.list_nodes()
         ):
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
@@ -120,9 +121,10 @@ class FuelTransactions:
         entry = self.journal.load()
         open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
         unchecked_ids = {*entry.unrestored, *(entry.changing_batch.batch.keys if entry.changing_batch else ())}
+        erased_ids = ErasedNodeStore(self.journal.database, self.environment_id).load()
         return {
             node.uid: NodeCondition(
-                _get_obstacle(node, is_ours=node.uid in open_ids),
+                _get_obstacle(node, is_ours=node.uid in open_ids, is_erased=node.uid in erased_ids),
                 has_failed=node.status in FAILED_STATUSES or node.uid in entry.stopped_services,
                 is_online=node.online,
                 down=entry.stopped_services.get(node.uid, frozenset()),
@@ -294,9 +296,13 @@ class FuelTransactions:
         self.journal.save(replace(self.journal.load(), open_batch=open_batch))
 
 
-def _get_obstacle(node: NailgunNode, *, is_ours: bool) -> str | None:
+def _get_obstacle(node: NailgunNode, *, is_ours: bool, is_erased: bool) -> str | None:
     if reason := get_skip_reason(node):
         return reason
-    if node.status == READY or node.status in FAILED_STATUSES or is_ours:
+    if is_ours:
+        return None
+    if is_erased:
+        return "the node is new or was erased, so Fuel must finish deploying it first"
+    if node.status == READY or (node.status in FAILED_STATUSES and not is_undeployed(node)):
         return None
     return f"the node's status is {node.status}, so Fuel must finish deploying it first"

@@ -31,7 +31,7 @@ A deployed key returns to the synced state in these cases:
 
 - Tasks may have read a file while the override was missing from it, for example because Fuel rewrote the file in a
   deployment that skipped the stages. (In a normal deployment, the stages restore the override in time.)
-- The node is reinstalled.
+- The node is reinstalled. Its keys are not counted until it is deployed again (see ``store.erased_nodes``).
 - The service option is reset by a task or edited manually.
 - The state database is restored from a backup that is older than Fuel's last deployment.
 

@@ -11,11 +11,11 @@ from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyDeployment, NodeKeys, TrackedNode
-from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS
+from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS, SOURCES_BY_TASK
 from configdb_sync.core.overrides.tracking.transitions import NodeHistory
-from configdb_sync.fuel.nailgun.model import MASTER_UID
-from configdb_sync.fuel.nailgun.node_list import UNDEPLOYED_STATUSES
-from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction, find_running_id, get_next_id
+from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
+from configdb_sync.fuel.nailgun.node_list import READY, is_undeployed
+from configdb_sync.fuel.nailgun.transactions import TaskRun, TaskStatus, Transaction, find_running_id, get_next_id
 from configdb_sync.infrastructure.store.database import Database
 
 if TYPE_CHECKING:
@@ -27,7 +27,6 @@ FindBatchTransaction: TypeAlias = Callable[[], tuple[int, Collection[str]] | Non
 It returns the ID of the last transaction before the batch was submitted, and the batch's node IDs.
 """
 
-_READY = "ready"
 _FIRST_TASK, _LAST_TASK = "pre_hiera_config", "update_hosts"
 """The first and last task in every node's deployment graph.
 
@@ -58,14 +57,36 @@ class FuelHistory:
         for node_id, node in stored_nodes.items():
             if node.is_restored:
                 nodes[node_id] = transitions.discard_after_restore(node.keys, deployment_ids, next_id)
+        for reset_id in (transaction.id for transaction in transactions if transaction.is_reset):
+            nodes = {node_id: transitions.apply_reset(keys, reset_id) for node_id, keys in nodes.items()}
         # Nailgun's node list is large, so fetch it only when necessary. A node cannot be removed or reinstalled without
         # a new transaction.
         entries = (entry for node in stored_nodes.values() for entry in node.keys)
         if any(entry.since != next_id or transitions.awaits_readiness(entry) for entry in entries):
-            statuses = {node.uid: node.status for node in self.nailgun.list_nodes(self.environment_id)}
-            nodes = _apply_node_statuses(nodes, statuses, next_id)
+            nodes = _apply_node_statuses(nodes, self.nailgun.list_nodes(self.environment_id), next_id)
+            nodes = self._apply_unwatched_deployments(transactions, stored_nodes, nodes)
         histories = self._fetch_histories(transactions, nodes)
         return {node_id: transitions.apply_history(keys, histories[node_id]) for node_id, keys in nodes.items()}
+
+    def _apply_unwatched_deployments(
+        self, transactions: Sequence[Transaction], stored_nodes: Mapping[str, TrackedNode], nodes: Deployments
+    ) -> dict[str, NodeKeys]:
+        """Return ``nodes``, updated for the deployments that rewrote Hiera files without running the ``pre`` stage.
+
+        This happens if the plugin is disabled, or if an operator runs selected tasks. No stage has then restored the
+        overrides, so their keys are no longer deployed (U48).
+        """
+        updated_nodes, next_id = dict(nodes), get_next_id(transactions)
+        first_ids = {
+            node_id: max(first_id, stored_nodes[node_id].unwatched_id or 0)
+            for node_id, first_id in _find_first_unexamined_ids(nodes, next_id, lambda _: True).items()
+        }
+        for transaction in transactions:
+            node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
+            for run in _fetch_unwatched_rewrites(self.nailgun, transaction, node_ids):
+                keys = updated_nodes[run.node]
+                updated_nodes[run.node] = transitions.apply_rewrite(keys, SOURCES_BY_TASK[run.task], transaction.id)
+        return updated_nodes
 
     def _fetch_histories(self, transactions: Sequence[Transaction], nodes: Deployments) -> dict[str, NodeHistory]:
         """Return what Fuel's transactions have done on each node since its keys were synced, by node ID.
@@ -144,8 +165,20 @@ def find_wiped_nodes(
         if transaction.is_real_deployment and not transaction.is_running:
             node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id} - wiped_ids
             runs = nailgun.get_task_runs(transaction, node_ids, REWRITING_TASKS) if node_ids else ()
-            wiped_ids.update(run.node for run in runs if run.status != TaskStatus.SKIPPED)
+            # A deployment that ends early leaves its remaining tasks pending.
+            wiped_ids.update(run.node for run in runs if run.status not in {TaskStatus.SKIPPED, TaskStatus.PENDING})
     return wiped_ids
+
+
+def _fetch_unwatched_rewrites(nailgun: NailgunClient, transaction: Transaction, node_ids: set[str]) -> list[TaskRun]:
+    """Return the tasks that have replaced files on the nodes, if the transaction has ended without a ``pre`` stage."""
+    if not node_ids or not transaction.is_real_deployment or transaction.is_running:
+        return []
+    stage_runs = nailgun.get_task_runs(transaction, [MASTER_UID], [STAGE_TASKS[Stage.PRE]])
+    if any(run.status == TaskStatus.READY for run in stage_runs):
+        return []
+    runs = nailgun.get_task_runs(transaction, node_ids, SOURCES_BY_TASK)
+    return [run for run in runs if run.status == TaskStatus.READY]
 
 
 def _find_first_unexamined_ids(
@@ -179,18 +212,19 @@ def _fetch_task_ids(
     return task_ids
 
 
-def _apply_node_statuses(nodes: Deployments, statuses: Mapping[str, str], next_id: int) -> dict[str, NodeKeys]:
+def _apply_node_statuses(nodes: Deployments, listed_nodes: Sequence[NailgunNode], next_id: int) -> dict[str, NodeKeys]:
     """Update the tracked keys from the node statuses in Nailgun.
 
     Nodes that no longer exist are dropped. If a node is being reinstalled, its keys are marked as not deployed.
     """
+    listed = {node.uid: node for node in listed_nodes}
     remaining = {
-        node_id: transitions.apply_readiness(keys, is_ready=statuses[node_id] == _READY)
+        node_id: transitions.apply_readiness(keys, is_ready=listed[node_id].status == READY)
         for node_id, keys in nodes.items()
-        if node_id in statuses
+        if node_id in listed
     }
     for node_id, keys in remaining.items():
-        if statuses[node_id] in UNDEPLOYED_STATUSES:
+        if is_undeployed(listed[node_id]):
             remaining[node_id] = tuple(
                 entry if entry.state.is_outstanding else transitions.reset_key(entry, next_id) for entry in keys
             )

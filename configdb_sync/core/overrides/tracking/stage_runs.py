@@ -57,6 +57,13 @@ class StageRuns:
         present = {stage for stage, run_id in candidates if run_id in {None, deployment_id}}
         return [stage for stage in Stage if stage not in present]
 
+    def precedes_reset(self, transactions: Sequence[Transaction]) -> bool:
+        """Return whether the environment is known to have been reset since the last stage ran (U48)."""
+        _, deployment_id = self.runs[-1] if self.runs else (None, None)
+        if not deployment_id:
+            return False
+        return any(entry.is_reset and entry.id > deployment_id for entry in transactions)
+
     def find_missed(
         self, nailgun: NailgunClient, transactions: Sequence[Transaction]
     ) -> tuple[int, list[Stage]] | None:

@@ -11,10 +11,15 @@ from configdb_sync.core.overrides.service_options import (
 AGENT_TASKS = ("openstack-network-agents-l3", "primary-openstack-network-agents-l3")
 """In Fuel 9.2 and later, these tasks restart Neutron's agents if ``neutron.conf`` has changed since they last ran."""
 
-REWRITING_TASKS = (
-    *("upload_configuration", "upload_node_configuration", "copy_cluster_configuration"),
-    *("override_configuration", "globals"),
-)
+SOURCES_BY_TASK = {
+    "upload_configuration": ("astute",),
+    "upload_node_configuration": ("node",),
+    "copy_cluster_configuration": ("cluster",),
+    "globals": ("globals",),
+}
+"""The data sources whose files a task always replaces."""
+
+REWRITING_TASKS = (*SOURCES_BY_TASK, "override_configuration")
 """The tasks that replace a node's Hiera files, and so wipe its overrides until the next sync."""
 
 

@@ -67,6 +67,11 @@ class DeploymentTracker:
         """Return the nodes by ID, as of the last refresh. Damaged rows are skipped, and the next sync replaces them."""
         return decode_nodes(self.store.load(), with_inputs=with_inputs)
 
+    def load_counted(self) -> dict[str, TrackedNode]:
+        """Like ``load``, but without ``inputs``, and without the removed and erased nodes."""
+        uncounted_ids = self.store.load_uncounted_ids()
+        return {node_id: node for node_id, node in self.load(with_inputs=False).items() if node_id not in uncounted_ids}
+
     def load_lazily(self) -> Mapping[str, TrackedNode]:
         """Like ``load``, for a caller that may need only a few nodes. A damaged row gives an empty node."""
         return LazyNodes(self.store.load())
@@ -74,6 +79,12 @@ class DeploymentTracker:
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
         return {node_id: node.keys for node_id, node in self.load(with_inputs=False).items() if node.keys}
+
+    def has_overrides(self) -> bool:
+        """Return whether any node has an override, or waits for one. Erased nodes count, and removed nodes do not."""
+        removed_ids = RemovedNodeStore(self.database, self.environment_id).load()
+        nodes = (node for node_id, node in self.load_lazily().items() if node_id not in removed_ids)
+        return any(node.check.pending or any(not entry.is_removed for entry in node.keys) for node in nodes)
 
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
         """Return whether the stored key states still match ConfigDB.
@@ -87,8 +98,7 @@ class DeploymentTracker:
 
         The metrics report the same numbers.
         """
-        removed_ids, counts = RemovedNodeStore(self.database, self.environment_id).load(), self.store.count_keys()
-        nodes = {node_id: node for node_id, node in self.load().items() if node_id not in removed_ids}
+        nodes, counts = self.load_counted(), self.store.count_keys()
         return DeploymentSummary(
             {node_id: keys for node_id, node in nodes.items() if (keys := node.synced_keys)},
             KeyProgress(counts.pending, counts.synced, None if unknown_reason or counts.unknown else counts.deployed),

@@ -4,6 +4,8 @@ The package docstring contains the state diagram. Each kind of event has a funct
 
 - ``add_sync`` handles a sync.
 - ``apply_history`` handles the transactions that Fuel has run since the sync.
+- ``apply_rewrite`` handles a transaction that replaced Hiera files without running the plugin's stages.
+- ``apply_reset`` handles Reset Environment.
 - ``apply_batch`` handles a ``deploy`` batch that ran Fuel tasks.
 - ``apply_options`` handles a ``deploy`` batch that wrote service options directly.
 
@@ -95,6 +97,9 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         old = old_keys.get(observed.key)
         if old is not None and _was_removed_by_task(old, observed):
             old = replace(old, digest=observed.digest)
+        if old is not None and not observed.changed_sources <= old.data_sources:
+            # A new node gets most of its files only after the `pre` stage, which has already tracked the key.
+            old = replace(old, data_sources=old.data_sources | observed.changed_sources)
         is_lost = _was_lost(observed, None if observation.was_wiped else stage)
         if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
@@ -312,6 +317,28 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
     else:
         state = DeploymentState.WAITING
     return replace(entry, state=state, since=max(since, history.unresolved_id))
+
+
+def apply_rewrite(keys: NodeKeys, data_sources: Collection[str], transaction_id: int) -> NodeKeys:
+    """Return a node's keys after a transaction has replaced the files of ``data_sources``, and no stage has followed.
+
+    Keys that were synced after that transaction are not affected, and neither are removed overrides.
+    """
+
+    def is_lost(entry: KeyDeployment) -> bool:
+        is_in_files = not entry.is_removed and not entry.data_sources.isdisjoint(data_sources)
+        return is_in_files and _precedes(entry, transaction_id)
+
+    return tuple(reset_key(entry, transaction_id + 1) if is_lost(entry) else entry for entry in keys)
+
+
+def apply_reset(keys: NodeKeys, transaction_id: int) -> NodeKeys:
+    """Return a node's keys after a transaction has reset the environment. Keys that were synced later are kept."""
+    return tuple(reset_key(entry, transaction_id + 1) if _precedes(entry, transaction_id) else entry for entry in keys)
+
+
+def _precedes(entry: KeyDeployment, transaction_id: int) -> bool:
+    return entry.since is not None and entry.since <= transaction_id
 
 
 def apply_batch(

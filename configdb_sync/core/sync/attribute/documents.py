@@ -150,6 +150,8 @@ def _find_writer(node: OpenNode, source: SourceDocument) -> Writer | None:
     is_unchanged = source.matches_record or (source.file is None and source.record is None)
     if is_unchanged or source.is_new_node or is_written_by_deployment(source, node.options.stage):
         return None
+    if source.file is None and node.id in node.context.erased_ids:
+        return Writer.TASK  # The file was lost when Fuel erased the node.
     writer = Writer.TASK_AND_PERSON  # If the lookup fails, the change is reported but cannot be undone.
     with node.optional_steps.guard(Step.FINDINGS):
         writer = deployments.find_writer(node.id, source.data_source, source.file, is_rewritten=source.is_rewritten)

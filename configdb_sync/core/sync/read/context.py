@@ -70,6 +70,7 @@ class RunContext:
             unchanged nodes can be skipped.
         tracked_keys: The digests of the overridden keys whose deployment state is tracked, by node ID. None if this
             sync does not track deployment states.
+        erased_ids: The nodes that were marked as erased when the run began. See ``store.erased_nodes``.
     """
 
     run: RunInputs
@@ -80,6 +81,7 @@ class RunContext:
     fingerprints: Mapping[str, bytes] = field(repr=False)
     approved_changes: frozenset[UnsafeChange] = frozenset()
     tracked_keys: Mapping[str, Mapping[KeyPath, str]] | None = None
+    erased_ids: frozenset[str] = frozenset()
     breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
     diff_memo: DiffMemo = field(default_factory=DiffMemo, repr=False)
 

@@ -1,0 +1,16 @@
+"""Add the flag for nodes whose Hiera files Fuel has erased."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+from alembic import op
+
+revision = "v0007"
+down_revision = "v0006"
+branch_labels = None
+depends_on = None
+
+
+def upgrade() -> None:
+    """Add the flag, which is false in the existing rows."""
+    op.add_column("nodes", sa.Column("erased", sa.Boolean, nullable=False, server_default=sa.false()))

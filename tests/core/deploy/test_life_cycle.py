@@ -1,0 +1,184 @@
+"""U48: the status ends with what it describes. ``test_life_cycle_machine.py`` combines these transitions at random."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from tests.core.deploy.conftest import FuelCloud, Interrupter
+from tests.core.deploy.life_cycle import LifeCycle
+from tests.support.statuses import assert_all_views_agree, open_endpoints
+
+pytestmark = pytest.mark.slow
+
+ERASED = "erased or new, and waiting for a deployment"
+
+
+@pytest.fixture
+def node_count() -> int:
+    return 2
+
+
+@pytest.fixture
+def world(fuel: FuelCloud) -> LifeCycle:
+    """Two nodes with a deployed rule. Node 2 also has a file that an operator added."""
+    world = LifeCycle(fuel)
+    world.add_file_by_hand(2)
+    fuel.env.overrides.set("workers", 9, all_nodes=True)
+    fuel.cloud.sync()
+    world.deploy(force=True)
+    fuel.nailgun.notifications.clear()
+    fuel.cloud.clock.advance(timedelta(days=8).total_seconds())  # The added file is no longer a recent edit.
+    return world
+
+
+def read_status(world: LifeCycle) -> dict[str, Any]:
+    (environment,) = world.cloud.cli("status", "-f", "json").json["environments"]
+    return dict(environment)
+
+
+def count_keys(world: LifeCycle) -> tuple[int, ...] | None:
+    """Return the numbers of pending, synced and deployed keys."""
+    counts = read_status(world)["overridden_keys"]
+    return counts and (counts["pending"], counts["synced"], counts["deployed"])
+
+
+@pytest.mark.parametrize("source", ["globals", "override/node"])
+def test_new_node_deploys_the_only_override_although_its_file_is_written_late(fuel: FuelCloud, source: str) -> None:
+    world = LifeCycle(fuel)
+    fuel.cloud.put_overrides(None, source, {"extra": 1})
+    node_id = world.add_node()
+    world.deploy()
+    assert world.last_read[node_id]["extra"] == 1
+    assert fuel.list_remaining() == ["1", "2"]
+
+    world.set_plugin(is_enabled=False)
+    world.deploy()
+    assert count_keys(world) == ((0, 3, 0) if source == "globals" else (0, 2, 1))
+
+
+@pytest.mark.sample("status", "watch")
+@pytest.mark.parametrize("command", ["status", "watch", "sync", "override list"])
+def test_reset_leaves_no_status_until_the_next_deployment(world: LifeCycle, command: str) -> None:
+    cloud = world.cloud
+    cloud.path(1, "globals").write_text("debug: [")
+    cloud.env.overrides.set("debug", True, all_nodes=True)
+    cloud.cli("watch")
+    world.reset()
+    assert cloud.cli(*command.split()).code == 0
+    assert cloud.cli("override", "list").out.count("missing") == 2
+    assert assert_all_views_agree(cloud.env.session, cloud.environment_id) == {}
+    status = read_status(world)
+    assert (status["status"], status["nodes"]["count"], status["finding_count"]) == (None, 0, 0)
+    assert (f"nodes 1, 2: {ERASED}" in status["status_details"], status["overridden_keys"]) == (True, None)
+    assert cloud.cli("status").err == f"Environment 5: nodes 1, 2: {ERASED}.\n"
+
+    cloud.env.overrides.set("workers", 10, role="compute")
+    world.deploy()
+    assert (read_status(world)["status"], count_keys(world), world.last_read[2]["workers"]) == ("ACTIVE", (0, 0, 4), 10)
+    assert cloud.cli("watch").out == "environment 5: no findings\n"
+
+
+@pytest.mark.parametrize("command", ["watch", "sync"])
+def test_reset_removes_an_expired_override(world: LifeCycle, command: str) -> None:
+    world.cloud.env.overrides.set("debug", True, all_nodes=True, duration="1h")
+    world.cloud.sync()
+    world.cloud.clock.advance(3600)
+    assert "override-expired" in world.cloud.cli("watch").out
+    world.reset()
+    world.cloud.cli(command)
+    assert read_status(world)["finding_count"] == 0
+
+
+def test_status_forgets_the_rollout_that_a_reset_has_ended(world: LifeCycle) -> None:
+    world.cloud.env.overrides.set("workers", 10, all_nodes=True)
+    with pytest.raises(KeyboardInterrupt):
+        world.cloud.env.deploy(listener=Interrupter())
+    world.fuel.engine.advance()
+    assert read_status(world)["status"] == "ERROR"
+    world.reset()
+    assert (read_status(world)["status"], "deploy`" in world.cloud.cli("status").err) == (None, False)
+
+
+@pytest.mark.sample("pre-stopped", "globals-ready")
+@pytest.mark.parametrize(("stop_at", "status"), [("pre", "stopped"), ("globals", "stopped"), ("globals", "ready")])
+def test_node_that_was_stopped_before_globals_has_no_findings(world: LifeCycle, stop_at: str, status: str) -> None:
+    world.reset()
+    world.deploy(stop_at=stop_at)
+    world.fuel.nailgun.set_all_statuses(status)
+    assert read_status(world)["status"] is None
+    assert world.cloud.cli("watch").out == f"environment 5: no findings (nodes 1, 2: {ERASED})\n"
+    assert (world.cloud.sync().uploads, world.fuel.nailgun.notifications) == (0, [])
+    assert not world.cloud.env.deploy().transactions
+    assert not world.cloud.path(1, "globals").exists()
+
+
+def test_files_that_a_reset_has_erased_are_not_edits(world: LifeCycle) -> None:
+    world.reset()
+    world.deploy(stop_at="main")
+    for command in ("watch", "watch", "sync", "watch"):
+        assert "drifted" not in world.cloud.cli(command).out
+        world.assert_files_are_true()
+    status = read_status(world)
+    assert (status["status"], status["nodes"]["count"], status["nodes"]["edited"]) == ("ACTIVE", 2, [])
+
+
+@pytest.mark.parametrize("status", ["provisioned", "error"])
+def test_reinstalled_node_is_named_but_not_counted(world: LifeCycle, status: str) -> None:
+    world.provision(world.nodes[1:], status)
+    assert (read_status(world)["status"], count_keys(world)) == ("ACTIVE", (0, 0, 1))
+    assert world.cloud.cli("status").err == f"Environment 5: node 2: {ERASED}.\n"
+
+
+def test_environment_without_nodes_says_why_it_has_no_status(world: LifeCycle) -> None:
+    for node in list(world.nodes):
+        world.delete_node(node)
+    assert "all nodes have been removed" in world.cloud.cli("status").err
+    assert read_status(world)["status"] is None
+
+
+def test_disabled_plugin_is_an_error_until_it_is_enabled(world: LifeCycle) -> None:
+    cloud = world.cloud
+    world.set_plugin(is_enabled=False)
+    assert (read_status(world)["status"], count_keys(world)) == ("ERROR", (0, 0, 2))
+    world.deploy()
+    notes = cloud.cli("status").err
+    assert ("the plugin is disabled" in notes, "configdb-sync deploy" in notes) == (True, False)
+    assert count_keys(world) == (0, 2, 0)
+    assert "plugin-disabled" in cloud.cli("watch").out
+
+    world.set_plugin(is_enabled=True)
+    world.deploy()
+    with open_endpoints(cloud.env.session) as (admin, _, _):
+        assert admin.get("/environments").get_json()["environments"][0]["status"] == "ACTIVE"
+    world.fuel.deploy()
+    assert count_keys(world) == (0, 0, 2)
+
+
+def test_disabled_plugin_is_harmless_without_overrides(fuel: FuelCloud) -> None:
+    LifeCycle(fuel).set_plugin(is_enabled=False)
+    assert fuel.cloud.cli("watch").code == 0
+
+
+def test_tasks_that_run_without_the_stages_undeploy_only_the_keys_in_their_files(world: LifeCycle) -> None:
+    world.fuel.run_by_hand("2", "globals", force=True)
+    assert count_keys(world) == (0, 0, 2)
+    world.fuel.run_by_hand("2", "upload_configuration", force=True)
+    assert count_keys(world) == (0, 1, 1)
+
+
+def test_deployment_that_never_started_on_a_node_leaves_its_keys_deployed(world: LifeCycle) -> None:
+    world.deploy(stop_at="upload_configuration")
+    world.fuel.nailgun.set_all_statuses("ready")
+    world.deploy()
+    assert "2" not in world.fuel.list_remaining()
+
+
+def test_operator_is_told_about_nodes_that_could_not_be_checked(world: LifeCycle) -> None:
+    for node in world.nodes:
+        node["online"] = False
+    for arguments in (["watch"], ["watch", "--last"]):
+        assert world.cloud.cli(*arguments).out == "environment 5: no findings (nodes 1, 2: could not be checked)\n"
+    assert world.cloud.cli("status").err == "Environment 5: nodes 1, 2: could not be checked.\n"
