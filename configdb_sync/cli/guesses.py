@@ -298,7 +298,18 @@ def _repair(root: click.Group, path: tuple[str, ...], words: Sequence[str]) -> _
             return _repair(root, tuple(target.split()), [word for word in words if word != flag or flag == "--node"])
     command = _get_command(root, path)
     line = _repair_options(command, path, words)
-    return None if line is None else _repair_operands(command, line)
+    if line is not None:
+        line = _repair_operands(command, line)
+    return None if line is None else _remove_repetitions(command, line)
+
+
+def _remove_repetitions(command: click.Command, line: _Line) -> _Line:
+    """Keep each option once. A repair may have added an option that the user also typed, possibly in another form."""
+    options = _get_options(command)
+    unique_options: dict[tuple[str | None, ...], tuple[str, ...]] = {}
+    for flag, *value in line.options:
+        unique_options.setdefault((options[flag].name, *value), (flag, *value))
+    return replace(line, options=list(unique_options.values()), follow_ups=list(dict.fromkeys(line.follow_ups)))
 
 
 def _repair_options(command: click.Command, path: tuple[str, ...], words: Sequence[str]) -> _Line | None:

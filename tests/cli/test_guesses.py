@@ -67,6 +67,11 @@ GUESSES = {
     "override diff cloud.yaml": "override apply cloud.yaml --dry-run",
     "override export cloud.yaml": "override export --output cloud.yaml",
     "node delete 3 --yes": "node forget 3 --delete",
+    "node forget --delete --yes": "node forget --delete",
+    "node forget --yes -y": "node forget --delete",
+    "status -f json --json": "status -f json",
+    "status 1 --env 1": "status --env 1",
+    "override diff cloud.yaml --dry-run": "override apply cloud.yaml --dry-run",
     "config get globals": "config get --data-source globals",
     "config override debug=true --node 2": "config override --set debug=true --node 2",
 }
@@ -399,3 +404,14 @@ def test_option_is_not_called_absent_from_a_file_that_was_not_read(example: Comm
     example("override", "set", "nova.conf:DEFAULT/reserved_host_disk_mb=4096", "--node", 2)
     assert "(not overridden) -> 4096" in example("node", "replace", 2, 3).out
     assert "(not overridden) -> 4096" in example("history", "undo", "last").out
+
+
+def test_synonym_of_a_given_option_is_dropped(capsys: pytest.CaptureFixture[str]) -> None:
+    for replacement, synonyms in guesses._FLAG_SYNONYMS.items():
+        flag, *value = replacement.split()
+        synonym = synonyms.split()[-1]
+        for path, command in LEAF_COMMANDS.items():
+            options = guesses._get_options(command)
+            if flag in options and synonym not in options and (value or options[flag].is_flag):
+                advice = get_usage_error(" ".join([*path, replacement, synonym]), capsys).partition("Did you mean")[2]
+                assert advice.replace("`", " ").split().count(flag) <= 1, advice
