@@ -9,12 +9,15 @@ a driver failure (R6).
 
 from __future__ import annotations
 
+import inspect
 import os
 import stat
 import sys
 import threading
+import traceback
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
+from contextlib import suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import cache, partial
@@ -249,7 +252,7 @@ def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, St
         if failure := _wait_for_failure(creation, _LOAD_SECONDS):
             raise SettingsError(
                 f"status driver {name!r} cannot be loaded: {failure}",
-                hint="reinstall the driver's package, or remove the driver from `drivers`",
+                hint="correct the driver, or remove it from `drivers`",
             )
         drivers[name] = creation.result()
     return drivers
@@ -282,7 +285,17 @@ class InvalidDriverError(Exception):
 def _create_driver(
     load_class: Callable[[], Callable[[DriverServices], StatusDriver]], services: DriverServices
 ) -> StatusDriver:
-    driver = load_class()(services)
+    driver_class = None
+    try:
+        driver_class = load_class()
+        driver = driver_class(services)
+        _check_interface(driver)
+    except BaseException as error:  # SystemExit is a failure too.
+        raise InvalidDriverError(_describe_load_error(error, driver_class)) from None
+    return driver
+
+
+def _check_interface(driver: object) -> None:
     for method_name in ("get_tenant_status", "get_environment_status", "get_data_source_status"):
         if not callable(getattr(driver, method_name, None)):
             raise InvalidDriverError(f"the driver has no method {method_name!r}")
@@ -291,7 +304,37 @@ def _create_driver(
         raise InvalidDriverError(
             f"the driver's deadline must be more than 0 and at most {MAX_DEADLINE_SECONDS:g} seconds"
         )
-    return driver
+
+
+def _describe_load_error(error: BaseException, driver_class: Callable[..., object] | None) -> str:
+    """Return why a driver failed to load, with its file and line. ``driver_class`` is None if the import failed."""
+    reason = _describe_error(error)
+    if isinstance(error, ModuleNotFoundError):
+        reason += f" for {error.name!r}"
+    if isinstance(error, SyntaxError) and error.filename:
+        return f"{reason} at {error.filename}:{error.lineno}"
+    if location := _find_driver_line(error):
+        return f"{reason} at {location}"
+    if driver_class is None:
+        return f"{reason}; its entry point does not name an installed class"
+    # None of the driver's code has failed, so the fault is in the definition of its class.
+    if isinstance(error, TypeError):
+        reason += "; the class must accept the DriverServices as its only argument"
+    with suppress(OSError, TypeError):  # The source code may be unavailable.
+        _, line_number = inspect.getsourcelines(driver_class)
+        reason += f" (defined at {inspect.getfile(driver_class)}:{line_number})"
+    return reason
+
+
+def _find_driver_line(error: BaseException) -> str | None:
+    """Return ``FILE:LINE`` of the last line that ran in the driver's package, or None if no line of it ran."""
+    lines_by_package = {}
+    for frame, line_number in traceback.walk_tb(error.__traceback__):
+        package = str(frame.f_globals.get("__name__")).partition(".")[0]
+        if package not in {"configdb_sync", *sys.stdlib_module_names}:
+            lines_by_package[package] = f"{frame.f_code.co_filename}:{line_number}"
+    # The first package is the driver. Later packages are libraries that it called.
+    return next(iter(lines_by_package.values()), None)
 
 
 class GuardedDriver:
@@ -353,8 +396,10 @@ def _wait_for_failure(future: Future[Any], seconds: float) -> str | None:
         error = future.exception(seconds)
     except TimeoutError:
         return f"it took more than {seconds:g} s"
-    if error is None:
-        return None
+    return None if error is None else _describe_error(error)
+
+
+def _describe_error(error: BaseException) -> str:
     # The messages of other exceptions may contain secrets.
     return str(error) if isinstance(error, ConfigDBError | InvalidDriverError) else type(error).__name__
 

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
+from importlib.metadata import EntryPoint
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -276,3 +277,29 @@ def test_unusable_driver_prevents_startup(
     monkeypatch.setattr(status_drivers, "_LOAD_SECONDS", 0.5 if "0.5 s" in reason else 120)
     with pytest.raises(SettingsError, match=f"'broken'.*{reason}"):
         load_drivers(["broken"], Mock(spec=DriverServices))
+
+
+@pytest.mark.parametrize(
+    ("code", "reason"),
+    [
+        ("import os\nlen('CANARY', 2)", "TypeError at {file}:2"),
+        ("import os\npassword = 'CANARY", "SyntaxError at {file}:2"),
+        ("import os\nimport missing_library", "ModuleNotFoundError for 'missing_library' at {file}:2"),
+        ("import yaml\ndef Driver(services):\n    yaml.safe_load('[CANARY')", "ParserError at {file}:3"),
+        ("\nclass Driver:\n    def __init__(self): pass", "as its only argument (defined at {file}:2)"),
+        ("\nclass Driver:\n    def __init__(self, _): pass", "no method 'get_tenant_status' (defined at {file}:2)"),
+        ("class Misspelled: pass", "AttributeError; its entry point does not name an installed class"),
+    ],
+)
+def test_load_error_names_the_file_and_line(
+    code: str, reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "faulty_driver.py"
+    file.write_text(f"{code}\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    entry_point = EntryPoint("faulty", "faulty_driver:Driver", status_drivers.ENTRY_POINT_GROUP)
+    monkeypatch.setattr(status_drivers, "entry_points", lambda group: [entry_point])
+    with mock.patch.dict(sys.modules), pytest.raises(SettingsError) as caught:
+        load_drivers(["faulty"], Mock(spec=DriverServices))
+    assert caught.value.message.endswith(reason.format(file=file))
+    assert "CANARY" not in str(caught.value)
