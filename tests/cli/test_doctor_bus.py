@@ -14,9 +14,11 @@ import pytest
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.fuel.mcollective.client import BusRpc
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
+from tests.lab.processes import Program
 from tests.lab.silence import expect_replies_only_from
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
@@ -24,6 +26,7 @@ from tests.support.simulator.bus import Simulator
 from tests.support.simulator.faults import parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.tree import Tree, build_sample_tree
+from tests.support.waiting import wait_until
 
 
 @dataclass(frozen=True)
@@ -186,3 +189,62 @@ def test_undeployed_node_is_not_a_failure(doctor: Doctor) -> None:
         expect_replies_only_from(*doctor.laboratory.nodes, "75"),
     ):
         assert doctor()["nodes"].endswith("1 not deployed yet")
+
+
+def build_sync_command(laboratory: Laboratory) -> tuple[object, ...]:
+    """Give node 1 its settings, and return a command that syncs it."""
+    (laboratory.nodes["1"].hiera / "astute.yaml").write_text(
+        "uid: '1'\ndeployment_id: 5\nfqdn: node-1.example.com\nworkers: 1\n"
+    )
+    return ("sync", "--env", 5, "--from", "mcollective", "--mco-config", laboratory.config, "--node", 1)
+
+
+@pytest.mark.sample("*disk*")
+@pytest.mark.parametrize(
+    ("setting", "alarm_value", "normal_value"),
+    [("set_disk_free_limit", "1000000GB", "50MB"), ("set_vm_memory_high_watermark", "0", "0.4")],
+)
+def test_broker_alarm_is_not_blamed_on_nodes_or_permissions(
+    doctor: Doctor, setting: str, alarm_value: str, normal_value: str
+) -> None:
+    cli, laboratory = doctor.command_line, doctor.laboratory
+    sync_command = build_sync_command(laboratory)
+    short_waits = ("--mco-connect-limit", 2)
+    doctor_command = ("doctor", "--mco-config", laboratory.config, *short_waits)
+    laboratory.broker.control(setting, alarm_value)
+    try:
+        # RabbitMQ samples the free memory once a second.
+        wait_until(lambda: "disk or memory alarm" in " ".join(cli(*doctor_command).out.split()))
+        with expect_replies_only_from():
+            # A daemon's first reply still arrives, so one sync fails at its first command and one at the ping.
+            results = [cli(*sync_command, *short_waits) for _ in range(2)]
+    finally:
+        laboratory.broker.control(setting, normal_value)
+    for result in results:
+        output = " ".join((result.out + result.err).split())
+        assert result.code != ExitCode.OK
+        assert ("disk or memory alarm" in output, "did not respond" in output) == (True, False), output
+    laboratory.wait_for_nodes()
+    assert cli(*sync_command).code == ExitCode.OK
+
+
+def test_second_daemon_on_a_node_is_named(doctor: Doctor) -> None:
+    cli, node = doctor.command_line, doctor.laboratory.nodes["1"]
+    sync_command = build_sync_command(doctor.laboratory)
+    assert cli(*sync_command).code == ExitCode.OK
+    second_daemon = Program(node.process.command, node.process.environ, node.process.log)
+    second_daemon.start()
+    try:
+        with BusRpc(doctor.laboratory.build_settings()) as bus:
+            wait_until(lambda: bool(bus.discover(timeout=0.2)) and bus.has_replied_twice("1"))
+        check = doctor("--node", "1,2", code=ExitCode.PARTIAL)["nodes"]
+        assert check.startswith("failed: 1 of 2 nodes cannot be synced: node 1: two MCollective daemons")
+        # The daemons disturb each other only in some writes. A hard link makes every write fail.
+        (node.hiera / "link").hardlink_to(node.hiera / "astute.yaml")
+        assert cli("override", "set", "workers=2", "--env", 5, "--node", 1).code == ExitCode.OK
+        result = cli(*sync_command)
+        assert "two MCollective daemons" in " ".join((result.out + result.err).split())
+    finally:
+        second_daemon.stop()
+    (node.hiera / "link").unlink()
+    assert cli(*sync_command).code == ExitCode.OK

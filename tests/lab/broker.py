@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -44,6 +45,11 @@ class Broker:
         self.server.wait_until(
             lambda: is_listening(self.stomp_port) and is_listening(self.tls_port), START_TIMEOUT_SECONDS, "RabbitMQ"
         )
+
+    def control(self, *arguments: str) -> None:
+        """Run ``rabbitmqctl`` against this broker."""
+        command = [str(RABBITMQ_BIN_DIR / "rabbitmqctl"), *arguments]
+        subprocess.run(command, env=self.server.environ, user=ACCOUNT, cwd="/", capture_output=True, check=True)
 
     def stop(self) -> None:
         """Kill the broker and stop epmd. An orderly shutdown takes seconds, and only saves data that nobody reads."""

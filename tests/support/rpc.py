@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from configdb_sync.fuel.mcollective.outcomes import Outcome
+from configdb_sync.fuel.mcollective.outcomes import Outcome, Rpc
 
 
-class SequentialRpc:
+class SequentialRpc(Rpc):
     """Implements the call methods of ``Rpc`` in terms of ``call_node``, which subclasses provide."""
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:

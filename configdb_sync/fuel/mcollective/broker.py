@@ -47,6 +47,10 @@ class LoginRefusedError(BusError):
     """The broker rejected the credentials or the virtual host, so retrying would not help."""
 
 
+class BrokerBlockedError(BusError):
+    """The broker accepts logins but does not deliver messages."""
+
+
 class BrokerConnection:
     """An authenticated STOMP connection to one broker."""
 
@@ -328,12 +332,14 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_id
     """Check a broker by sending test messages back to this client, without involving any node.
 
     This tests both of MCollective's exchanges: the one for messages to a single node, and the one for broadcasts. Each
-    step may take up to the connect timeout.
+    step may take up to the connect timeout. Two messages are also needed to detect a resource alarm, during which
+    RabbitMQ still delivers the first message of each connection.
 
     ``probe_identity`` is the address of the test messages. It must differ from every node's identity, so that no node
     receives them.
 
-    Returns a string for display, such as ``HOST (TLS verified)``. Raises ``BusError``.
+    Returns a string for display, such as ``HOST (TLS verified)``. Raises ``BrokerBlockedError`` if a message is not
+    delivered, and ``BusError`` for other failures.
     """
     connection = BrokerConnection(host, settings, clock.monotonic, probe_identity)
     try:
@@ -347,10 +353,11 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_id
             body = f"{probe_identity} {exchange_kind}".encode("ascii")
             connection.send(target, body)
             if not _wait_for_echo(connection, body, settings.limits.connect_timeout, clock):
-                exchange = f"{settings.signer.collective}_{exchange_kind}"
-                raise BusError(
-                    f"broker {host} accepted a test message for {exchange} but did not deliver it in time",
-                    hint=f"check the exchange {exchange} and the permissions of user {host.user!r}",
+                # A missing exchange or permission causes an ERROR frame. STOMP has no frame that announces an alarm.
+                raise BrokerBlockedError(
+                    f"broker {host} accepts logins but has stopped delivering messages, as RabbitMQ does during a disk"
+                    " or memory alarm",
+                    hint="free disk space or memory on the broker's host; `rabbitmqctl status` there shows the alarm",
                     phase="call",
                 )
     finally:

@@ -13,7 +13,7 @@ from configdb_sync.basics.common.clock import Clock, SystemClock, generate_messa
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.mcollective import envelope
-from configdb_sync.fuel.mcollective.broker import BrokerConnection, BrokerPool
+from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, BrokerConnection, BrokerPool, check_broker
 from configdb_sync.fuel.mcollective.bus_settings import BusSettings
 from configdb_sync.fuel.mcollective.envelope import Envelope, ForgedMessageError, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import MarshalError, RpcValue
@@ -37,6 +37,8 @@ _MAX_OVERDUE_POLLS = 1000
 _MAX_PING_FILTER_NODES = 200
 _SLOT_TIMEOUT_DIVISOR = 20
 _MIN_SLOT_SECONDS = 1.0
+_REMEMBERED_REPLIES = 8
+"""The number of replies that are remembered for each node, to recognize a second reply during a later call."""
 
 
 class BusRpc(Rpc):
@@ -47,6 +49,7 @@ class BusRpc(Rpc):
         self._clock = clock or SystemClock()
         self._pool = BrokerPool(settings, self._clock)
         self._counts = ReplyCounts()
+        self._history = _ReplyHistory()
         self._lock = threading.Lock()
         for warning in settings.warnings:
             _log.warning("%s", warning)
@@ -65,6 +68,10 @@ class BusRpc(Rpc):
     def close(self) -> None:
         """Close the idle connections."""
         self._pool.close()
+
+    def has_replied_twice(self, identity: str) -> bool:
+        """Return whether a node has sent two replies to one request; see ``Rpc.has_replied_twice``."""
+        return identity in self._history.repeating_ids
 
     def call_each(
         self,
@@ -86,12 +93,14 @@ class BusRpc(Rpc):
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
-        reply_filter = _ReplyFilter(self._settings, (), self._increment_counter)
+        reply_filter = _ReplyFilter(self._settings, (), self._increment_counter, self._history)
         lost_connections = 0
         while True:
             connection = self._pool.acquire()
             try:
                 self._collect_pongs(connection, reply_filter, set(expected), timeout)
+                if not reply_filter.responders or not reply_filter.responders.issuperset(expected):
+                    self._check_delivery(connection)
             except BrokerLostError as error:
                 connection.close()
                 self._increment_counter("lost_connections")
@@ -136,9 +145,8 @@ class BusRpc(Rpc):
                     f"the request is {request_bytes} bytes, which exceeds the limit of {max_bytes}", node=identity
                 )
         nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
-        return self._iter_outcomes(
-            _Call(agent, bodies, timeout, nodes, _ReplyFilter(self._settings, bodies, self._increment_counter)),
-        )
+        reply_filter = _ReplyFilter(self._settings, bodies, self._increment_counter, self._history)
+        return self._iter_outcomes(_Call(agent, bodies, timeout, nodes, reply_filter))
 
     def _iter_outcomes(self, call: _Call) -> Iterator[Outcome]:
         """Perform the call and yield each node's outcome, reconnecting if the connection is lost."""
@@ -206,8 +214,20 @@ class BusRpc(Rpc):
             return [outcome]
         call.overdue_polls += wait_seconds <= 0
         if message is None or call.overdue_polls > _MAX_OVERDUE_POLLS:
-            return [self._build_timeout_outcome(identity, call) for identity in nodes.pop_expired(now())]
+            if expired_ids := nodes.pop_expired(now()):
+                self._check_delivery(connection)
+            return [self._build_timeout_outcome(identity, call) for identity in expired_ids]
         return []
+
+    def _check_delivery(self, connection: BrokerConnection) -> None:
+        """Raise ``BrokerBlockedError`` if the broker, and not a node, is the reason for a missing reply."""
+        try:
+            check_broker(connection.host, self._settings, self._clock, f"check-{generate_message_id()[:12]}")
+        except BrokerBlockedError:
+            raise
+        except BusError as error:
+            # Any other failure affects the call's own connection too, or does not explain the missing reply.
+            _log.debug("cannot check the broker: %s", error)
 
     def _record_reply(self, message: Message, call: _Call) -> Outcome | None:
         """Record a reply and return the node's outcome, or None for a pong or a discarded message."""
@@ -395,6 +415,24 @@ def _get_oldest_time(times: dict[str, float]) -> float:
     return next(iter(times.values()))
 
 
+class _ReplyHistory:
+    """The requests that each node has answered recently. A call ends at the first reply, so it may miss a second."""
+
+    def __init__(self) -> None:
+        self.repeating_ids: set[str] = set()
+        self._request_ids: dict[str, deque[str]] = {}
+
+    def add(self, reply: Envelope) -> None:
+        """Remember a node's first reply to a request."""
+        self._request_ids.setdefault(reply.sender, deque(maxlen=_REMEMBERED_REPLIES)).append(reply.request_id)
+
+    def detect_repetition(self, reply: Envelope) -> None:
+        """Note the sender if it has already answered this request."""
+        # The tuple is a snapshot, because another thread may be adding a reply.
+        if reply.request_id in tuple(self._request_ids.get(reply.sender, ())):
+            self.repeating_ids.add(reply.sender)
+
+
 @dataclass
 class _ReplyFilter:
     """Separates the valid replies to one call from all other messages.
@@ -408,6 +446,7 @@ class _ReplyFilter:
     settings: BusSettings
     recipients: Collection[str]
     increment_counter: Callable[[str], None]
+    history: _ReplyHistory
     request_id: str = ""
     ping_id: str = ""
     responders: set[str] = field(default_factory=set)
@@ -428,6 +467,7 @@ class _ReplyFilter:
             return None
         if reply.request_id == self.ping_id:
             return reply
+        self.history.detect_repetition(reply)
         if reply.request_id != self.request_id:
             self.increment_counter("late")
         elif self.recipients and reply.sender not in self.recipients:
@@ -436,6 +476,7 @@ class _ReplyFilter:
             self.increment_counter("duplicates")
         else:
             self.responders.add(reply.sender)
+            self.history.add(reply)
             return reply
         return None
 

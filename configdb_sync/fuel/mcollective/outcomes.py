@@ -96,6 +96,11 @@ class Rpc(Protocol):
         requests = dict.fromkeys(identities, data)
         return self.call_each(agent, action, requests, timeout=timeout)
 
+    def has_replied_twice(self, identity: str) -> bool:
+        """Return whether a node has sent two replies to one request, which means that two daemons use its identity."""
+        del identity
+        return False
+
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the sorted identities of the nodes that reply to a ping.
 

@@ -54,6 +54,12 @@ MASTER_IDENTITY = "master"
 _FOLLOW_UP_BATCH_SIZE = 8
 """The number of nodes to run follow-up read commands on at a time. Their files are held in memory until done."""
 
+_TWO_DAEMONS = "two MCollective daemons answer for this node, so every command runs twice"
+_TWO_DAEMONS_HINT = (
+    "stop all mcollectived processes on the node and start one. If only one was running, another machine has the same"
+    " identity in its server.cfg"
+)
+
 _FollowUps = dict[str, tuple[RemoteNodeReader, str]]
 """Maps the ID of each partially read node to its ``RemoteNodeReader`` and the next command to run."""
 
@@ -165,7 +171,7 @@ class MCollectiveNodes:
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
         """Replace or create a file; see ``Nodes.write``."""
-        with annotate_file_errors(node_id, path, "written"), _translate_bus_errors("written"):
+        with annotate_file_errors(node_id, path, "written"), self._explain_failure(node_id, "written"):
             check_path(path)
             if len(content) > self._limits.file_bytes:
                 raise NodeFileError(f"the file would be larger than {self._limits.file_bytes} bytes")
@@ -176,11 +182,24 @@ class MCollectiveNodes:
 
     def remove(self, node_id: str, expected: NodeFile) -> None:
         """Remove a file. Directories that were created for the file are also removed if they are now empty."""
-        with annotate_file_errors(node_id, expected.path, "removed"), _translate_bus_errors("removed"):
+        with annotate_file_errors(node_id, expected.path, "removed"), self._explain_failure(node_id, "removed"):
             check_path(expected.path)
             self._writable.check(expected.target)
             check_removable(expected)
             self._create_writer(node_id).remove(expected)
+
+    @contextlib.contextmanager
+    def _explain_failure(self, node_id: str, action: str) -> Iterator[None]:
+        """Name the cause if a write fails because of the bus. The sync then continues with the other files."""
+        try:
+            yield
+        except BusError as error:
+            raise NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint) from error
+        except NodeFileError as error:
+            # Each daemon runs every step of the write, and the two runs can disturb each other at any of the steps.
+            if self._rpc.has_replied_twice(node_id):
+                error.message, error.hint = f"{error.message}; {_TWO_DAEMONS}", _TWO_DAEMONS_HINT
+            raise
 
     def _create_writer(self, node_id: str) -> RemoteFileWriter:
         return RemoteFileWriter(self._agents, self._commands, node_id, self._generate_token, self._splitter)
@@ -198,15 +217,6 @@ def _advance_reader(
         follow_ups[reader.node_id] = (reader, next_step)
     else:
         yield next_step
-
-
-@contextlib.contextmanager
-def _translate_bus_errors(action: str) -> Iterator[None]:
-    """Convert a ``BusError`` into a ``NodeFileError``, so that the sync continues with the other files."""
-    try:
-        yield
-    except BusError as error:
-        raise NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint) from error
 
 
 # This path always exists. An upload without overwrite must be rejected, which proves that the agent works.
@@ -247,6 +257,8 @@ def check_over_bus(rpc: Rpc, node_ids: Sequence[str], *, timeout: float, now: Ca
             )
             error.message = f"the {UPLOAD_AGENT} agent is not working: {error.message}"
             checks_by_node[outcome.identity] = NodeCheck(outcome.identity, error=error)
+    for node_id in filter(rpc.has_replied_twice, node_ids):
+        checks_by_node[node_id] = NodeCheck(node_id, error=NodeError(_TWO_DAEMONS, _TWO_DAEMONS_HINT, node=node_id))
     return [checks_by_node[node_id] for node_id in node_ids]
 
 

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
+from unittest import mock
 
 from configdb_sync.fuel.mcollective.bus_settings import BrokerHost, BusLimits, BusSettings
 from configdb_sync.fuel.mcollective.envelope import Envelope, Signer
@@ -195,9 +196,13 @@ def build_settings(*ports: int, **changes: Any) -> BusSettings:
 
 @contextlib.contextmanager
 def run_broker(*scripts: Script) -> Iterator[FakeBroker]:
-    """Run a broker, and re-raise any error from its scripts on exit."""
+    """Run a broker, and re-raise any error from its scripts on exit.
+
+    The client does not check this broker after a missing reply, because the check's connection would use up a script.
+    """
     broker = FakeBroker(scripts)
-    with socket.create_server(("127.0.0.1", 0)) as listener:
+    skip_check = mock.patch("configdb_sync.fuel.mcollective.client.check_broker")
+    with socket.create_server(("127.0.0.1", 0)) as listener, skip_check:
         broker.port = listener.getsockname()[1]
         thread = threading.Thread(target=broker._serve, args=(listener,))
         thread.start()

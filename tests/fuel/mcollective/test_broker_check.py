@@ -7,8 +7,7 @@ import time
 import pytest
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.errors import BusError
-from configdb_sync.fuel.mcollective.broker import check_broker
+from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, check_broker
 from configdb_sync.fuel.mcollective.transport import BrokerLostError
 from tests.fuel.mcollective.fake import PASSWORD, PSK, Peer, ReceivedFrame, run_broker
 from tests.support.clocks import FastForwardClock
@@ -64,7 +63,7 @@ def test_undelivered_message_fails_the_check() -> None:
 
     with run_broker(echo_once) as broker:
         settings = broker.build_settings()
-        with pytest.raises(BusError, match=r"accepted a test message for mcollective_broadcast .* in time"):
+        with pytest.raises(BrokerBlockedError):
             check_broker(settings.hosts[0], settings, clock, "doctor-1")
 
 

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.mcollective import NodeCheck, check_over_bus
 
 EMPTY_LISTING = b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0end"
 FILE_EXISTS_REPLY = ErrorReply("1", 1, "File / already exists and may not be overwritten")
 
 
-class FakeRpc:
+class FakeRpc(Rpc):
     """A fake bus on which node 1 returns a fixed outcome for each agent."""
 
     def __init__(self, shell_outcome: Outcome, upload_outcome: Outcome) -> None:
