@@ -17,7 +17,7 @@ from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.readers.tasks import TaskList
 
 _LOG = logging.getLogger(__name__)
-_VERSION = (4, __version__)
+_VERSION = (5, __version__)
 """The cache version. Increment the number whenever the scan logic or the cache format changes.
 
 A cache file with a different version is replaced rather than migrated.

@@ -18,6 +18,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 
 ALL_ROLES = "*"
 
+_HIERA_FILE = re.compile(r"/etc/hiera/([\w./-]{1,200}\.yaml)(?![\w.-])")
 _HOST_TYPES = frozenset({"hiera_config", "l23_stored_config", "vs_config"})
 """Resource types whose names end in ``_config``, but that configure Hiera or the network instead of a service."""
 
@@ -79,6 +80,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
         resource_types: The resource types that the task declares.
         triggers: The ``configuration`` subkeys that the task's condition refers to. None means all subkeys.
         unscanned: The reasons why the scan may have missed some of the task's lookups.
+        hiera_files: The files that the task's code names and so may write, relative to ``/etc/hiera``.
     """
 
     id: str
@@ -89,6 +91,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
     resource_types: frozenset[str] = frozenset()
     triggers: tuple[str, ...] | None = None
     unscanned: tuple[str, ...] = ()
+    hiera_files: frozenset[str] = frozenset()
 
     def is_for(self, roles: Collection[str] | None) -> bool:
         """Return whether the task runs on a node with these roles and tags. None stands for any node."""
@@ -106,12 +109,14 @@ class ReaderMap(msgspec.Struct, frozen=True):
         tasks: The tasks that can run on a node, ordered by ID.
         class_parameters: The parameter names of each class that was found on disk.
         problems: The reasons why the task list may be incomplete.
+        late_ids: The tasks that cannot run before the ``main`` stage, which writes the overrides.
     """
 
     directory: str
     tasks: tuple[ScannedTask, ...]
     class_parameters: dict[str, frozenset[str]] = {}
     problems: tuple[str, ...] = ()
+    late_ids: frozenset[str] = frozenset()
 
     @property
     def keys(self) -> frozenset[str]:
@@ -153,6 +158,10 @@ class ReaderMap(msgspec.Struct, frozen=True):
             for lookup_type in self._find_lookup_types(task, key)
         }
         return tuple(sorted(readers))
+
+    def list_writers(self, path: str, roles: Collection[str] | None) -> list[str]:
+        """Return the sorted IDs of the tasks that may write a file. ``path`` is relative to ``/etc/hiera``."""
+        return [task.id for task in self.tasks if path in task.hiera_files and task.is_for(roles)]
 
     def _find_lookup_types(self, task: ScannedTask, key: KeyPath) -> Iterator[LookupType]:
         sub_key = key[1] if key[0] == CONFIGURATION_KEY and len(key) > 1 else None
@@ -201,3 +210,17 @@ def is_role_match(pattern: str, role: str) -> bool:
     if pattern.startswith("/") and pattern.endswith("/"):
         return re.match(pattern[1:-1], role) is not None
     return pattern in {role, ALL_ROLES}
+
+
+def is_valid_pattern(pattern: str) -> bool:
+    """Return whether ``is_role_match`` accepts a pattern."""
+    try:
+        is_role_match(pattern, "")
+    except (re.error, OverflowError, RecursionError):
+        return False
+    return True
+
+
+def find_hiera_files(text: str) -> frozenset[str]:
+    """Return the paths of the Hiera files that a text names, relative to ``/etc/hiera``."""
+    return frozenset(_HIERA_FILE.findall(text))

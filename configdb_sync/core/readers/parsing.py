@@ -16,7 +16,7 @@ from pygments.lexers.dsls import PuppetLexer
 from pygments.token import Comment, Error, Name, Operator, String, Whitespace
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
-from configdb_sync.core.readers.model import HieraCall, LookupType
+from configdb_sync.core.readers.model import HieraCall, LookupType, find_hiera_files
 
 _LOOKUP_TYPES = {
     "hiera": LookupType.FIRST,
@@ -28,6 +28,8 @@ _CLASS_FUNCTIONS = frozenset({"include", "contain", "require", "inherits"})
 _RESOURCE_FUNCTIONS = frozenset({"create_resources", "ensure_resource", "ensure_resources"})
 _UNFOLLOWED_FUNCTIONS = frozenset({"import", "lookup", "epp", "inline_epp", "loadyaml"})
 _OVERRIDE_KEYS = frozenset({CONFIGURATION_KEY, "configuration_options"})
+_MAX_CONSTANT_LENGTH = 300
+"""Constants can be built from each other, so without a limit, a small manifest could double one until memory ends."""
 _OPENING, _CLOSING = frozenset("([{"), frozenset(")]}")
 
 _WORD = r"\w++(?:-\w++)*+"
@@ -96,6 +98,7 @@ class FileReferences:
     resource_types: set[str] = field(default_factory=set)
     functions: set[str] = field(default_factory=set)
     templates: set[str] = field(default_factory=set)
+    hiera_files: set[str] = field(default_factory=set)
     problems: dict[str, int] = field(default_factory=dict)
 
     def add_problem(self, problem: str, text: str, offset: int) -> None:
@@ -163,7 +166,8 @@ class _ManifestParser:
         self._text = text
         self._tokens = list(_tokenize(text))
         self._references = FileReferences()
-        self._constants = self._find_constants()
+        self._constants: dict[str, str] = {}
+        self._add_constants()
         self._outer_class = ""
 
     def parse(self) -> FileReferences:
@@ -179,6 +183,8 @@ class _ManifestParser:
                 self._add_problem("astute.yaml is read without Hiera", index)
             elif token.kind in String and "<%" in token.text:
                 _add_ruby_calls(self._references, self._text, token.offset, token.offset + len(token.text))
+            elif token.kind in {String.Single, String.Double}:
+                self._references.hiera_files |= find_hiera_files(self._get_literal(index) or token.text)
         return self._references
 
     def _get(self, index: int) -> _PuppetToken:
@@ -187,10 +193,10 @@ class _ManifestParser:
     def _add_problem(self, problem: str, index: int) -> None:
         self._references.add_problem(problem, self._text, self._tokens[index].offset)
 
-    def _find_constants(self) -> dict[str, str]:
-        """Return the variables that are assigned exactly once, with a string literal.
+    def _add_constants(self) -> None:
+        """Record the variables that are assigned exactly once, with a string that uses only earlier constants.
 
-        Plugins use such variables for the name of their Hiera key.
+        Plugins use such variables for the names of their Hiera key and their Hiera file.
         """
         assignments = [
             (token.text[1:], index)
@@ -198,15 +204,13 @@ class _ManifestParser:
             if token.kind is Name.Variable and self._get(index + 1).text == "="
         ]
         counts = Counter(name for name, _ in assignments)
-        return {
-            name: value.text[1:-1]
-            for name, index in assignments
-            if counts[name] == 1
-            and (value := self._get(index + 2)).kind in {String.Single, String.Double}
-            and "$" not in value.text
-            # Exclude parameter defaults (followed by a comma or a parenthesis) and selectors (followed by "?").
-            and self._get(index + 3).text not in {",", ")", "?"}
-        }
+        for name, index in assignments:
+            is_string = self._get(index + 2).kind in {String.Single, String.Double}
+            is_parameter_default = self._get(index + 3).text in {",", ")"}
+            if counts[name] == 1 and is_string and not is_parameter_default:
+                value = self._get_literal(index + 2)
+                if value is not None and "$" not in value and len(value) <= _MAX_CONSTANT_LENGTH:
+                    self._constants[name] = value
 
     def _get_literal(self, index: int) -> str | None:
         """Return the value of a bare word, a string or a constant, or None if it is computed."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations, UnreadableFileError
-from configdb_sync.core.readers.model import HieraCall, ReaderMap, ScannedTask
+from configdb_sync.core.readers.model import HieraCall, ReaderMap, ScannedTask, find_hiera_files
 from configdb_sync.core.readers.parsing import FileReferences, parse_manifest, parse_ruby, parse_template
 from configdb_sync.core.readers.tasks import HIERA_MENTION, TaskList, TaskSource, describe_old_style_tasks
 from configdb_sync.fuel.nodes.node_files import escape_name
@@ -34,7 +34,7 @@ def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: Ta
     scanner = _TaskScanner(files, locations)
     scanned_tasks = tuple(map(scanner.scan, task_list.tasks))
     problems = (*task_list.problems, *describe_old_style_tasks(files, locations), *files.problems)
-    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, problems)
+    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, problems, task_list.late_ids)
 
 
 @dataclass
@@ -47,6 +47,7 @@ class _ResolvedFile:
     resource_types: set[str] = field(default_factory=set)
     used_files: set[_SourceFile] = field(default_factory=set)
     problems: set[str] = field(default_factory=set)
+    hiera_files: set[str] = field(default_factory=set)
 
 
 class _TaskScanner:
@@ -63,8 +64,7 @@ class _TaskScanner:
 
     def scan(self, task: TaskSource) -> ScannedTask:
         if task.manifest is None:
-            problems = [task.problem] if task.problem else self._check_scripts(task)
-            return ScannedTask(task.id, task.roles, unscanned=tuple(problems))
+            return self._scan_scripts(task)
         manifest = self._locations.locate(task.manifest)
         if manifest is None:
             problem = f"{escape_name(task.manifest)} belongs neither to the release's modules nor to a plugin"
@@ -80,9 +80,11 @@ class _TaskScanner:
             resource_types=frozenset().union(*(file.resource_types for file in reached_files)),
             triggers=task.triggers,
             unscanned=tuple(sorted({problem for file in reached_files for problem in file.problems})),
+            hiera_files=frozenset().union(*(file.hiera_files for file in reached_files)),
         )
 
-    def _check_scripts(self, task: TaskSource) -> Iterator[str]:
+    def _scan_scripts(self, task: TaskSource) -> ScannedTask:
+        problems, hiera_files = [task.problem] if task.problem else [], task.hiera_files
         for path in filter(None, map(self._locations.locate, task.scripts)):
             # Skip paths that do not exist or that are directories.
             directory, _, name = path.rpartition("/")
@@ -90,12 +92,15 @@ class _TaskScanner:
                 continue
             try:
                 text = self._files.read_text(path)
-                if HIERA_MENTION.search(text):
-                    yield f"the script {escape_name(path)} may call Hiera"
-                elif _SOURCE_COMMAND.search(text):
-                    yield (f"the script {escape_name(path)} sources another script, which may call Hiera")
             except UnreadableFileError as error:
-                yield str(error)
+                problems.append(str(error))
+                continue
+            hiera_files |= find_hiera_files(text)
+            if HIERA_MENTION.search(text):
+                problems.append(f"the script {escape_name(path)} may call Hiera")
+            elif _SOURCE_COMMAND.search(text):
+                problems.append(f"the script {escape_name(path)} sources another script, which may call Hiera")
+        return ScannedTask(task.id, task.roles, unscanned=tuple(problems), hiera_files=hiera_files)
 
     def _walk(self, manifest: str, module_path: tuple[str, ...]) -> Iterator[_ResolvedFile]:
         # Puppet loads the task's manifest first, so its definitions take precedence over definitions in modules.
@@ -120,7 +125,7 @@ class _TaskScanner:
         self, path: str, parser: _Parser, module_path: tuple[str, ...], site_manifest: str | None
     ) -> _ResolvedFile:
         references, problems = self._parse(path, parser)
-        resolved = _ResolvedFile(references.calls, problems=set(problems))
+        resolved = _ResolvedFile(references.calls, problems=set(problems), hiera_files=references.hiera_files)
         modules, functions = self._get_modules(module_path), self._get_functions(module_path)
         loaded_paths = [*filter(None, [site_manifest]), *([path] if references.definitions else [])]
         for names, is_class in ((references.classes, True), (references.resource_types, False)):

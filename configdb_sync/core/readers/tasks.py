@@ -13,7 +13,8 @@ import msgspec
 
 from configdb_sync.basics.common.yaml_input import load_yaml
 from configdb_sync.core.readers.files import NODE_MODULES, ManifestFiles, ManifestLocations, UnreadableFileError
-from configdb_sync.core.readers.model import ALL_ROLES, is_role_match
+from configdb_sync.core.readers.model import ALL_ROLES, find_hiera_files, is_valid_pattern
+from configdb_sync.core.readers.ordering import find_late_tasks
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskDefinition, parse_deployment_tasks
 from configdb_sync.fuel.nodes.node_files import escape_name
@@ -39,6 +40,7 @@ class TaskSource(msgspec.Struct, frozen=True):
         manifest: The manifest of a Puppet task.
         module_path: The module directories of a Puppet task.
         scripts: The possible script paths in the command of a shell task.
+        hiera_files: The Hiera files that the command of a shell task names.
         triggers: The ``configuration`` subkeys that the task's condition refers to. None means all subkeys.
         problem: The reason why the task cannot be scanned, if any.
     """
@@ -48,15 +50,22 @@ class TaskSource(msgspec.Struct, frozen=True):
     manifest: str | None = None
     module_path: tuple[str, ...] = ()
     scripts: tuple[str, ...] = ()
+    hiera_files: frozenset[str] = frozenset()
     triggers: tuple[str, ...] | None = None
     problem: str | None = None
 
 
 class TaskList(msgspec.Struct, frozen=True):
-    """The tasks that run on nodes, ordered by ID. ``problems`` explains why the list may be incomplete."""
+    """The tasks that run on nodes, ordered by ID.
+
+    Attributes:
+        problems: The reasons why the list may be incomplete.
+        late_ids: The tasks that cannot run before the ``main`` stage.
+    """
 
     tasks: tuple[TaskSource, ...]
     problems: tuple[str, ...] = ()
+    late_ids: frozenset[str] = frozenset()
 
 
 class _TaskParameters(msgspec.Struct):
@@ -76,7 +85,7 @@ def build_task_list(definitions: Iterable[TaskDefinition], problems: Iterable[st
         if definition.type not in {"group", "stage", "skipped"}
     ]
     node_tasks = tuple(task for task in tasks if set(task.roles) - {MASTER_UID})
-    return TaskList(node_tasks, tuple(problems))
+    return TaskList(node_tasks, tuple(problems), frozenset(find_late_tasks(definitions_by_id.values())))
 
 
 def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
@@ -126,7 +135,7 @@ def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int
 def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> TaskSource:
     # Nailgun selects nodes by one of the three fields; it does not combine them.
     roles = [role for owner in (definition, *groups) for role in owner.tags or owner.roles or owner.groups or ()]
-    if not all(map(_is_valid_pattern, roles)):
+    if not all(map(is_valid_pattern, roles)):
         return TaskSource(definition.id, (ALL_ROLES,), problem="one of its roles is not a valid regular expression")
     task = TaskSource(definition.id, tuple(dict.fromkeys(roles)))
     if definition.type not in {"puppet", "shell"}:
@@ -140,6 +149,7 @@ def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> Tas
         return posixpath.join("/", parameters.cwd, path)
 
     if definition.type == "shell":
+        task = msgspec.structs.replace(task, hiera_files=find_hiera_files(parameters.cmd))
         if HIERA_MENTION.search(parameters.cmd):
             return msgspec.structs.replace(task, problem="a shell command may call Hiera")
         words = _SCRIPT_PATH.findall(parameters.cmd)
@@ -166,11 +176,3 @@ def _find_triggers(condition: str | None) -> tuple[str, ...] | None:
 
 def _is_path_like(word: str) -> bool:
     return word.startswith(("/", "./")) or word.endswith((".sh", ".rb", ".py"))
-
-
-def _is_valid_pattern(pattern: str) -> bool:
-    try:
-        is_role_match(pattern, "")
-    except (re.error, OverflowError, RecursionError):
-        return False
-    return True

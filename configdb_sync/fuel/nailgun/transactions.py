@@ -9,7 +9,7 @@ Responses are untrusted. As in the ``model`` module, the parsers raise ``ValueEr
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from enum import StrEnum
@@ -43,6 +43,9 @@ class TaskDefinition:
 
     ``roles``, ``groups`` and ``tags`` select nodes by name or ``/pattern/``, and are None if the task lacks the field.
     ``tasks`` lists the members of a task of type ``group``. ``condition`` is the YAQL expression, if there is one.
+
+    ``predecessors`` and ``successors`` are the names or ``/patterns/`` of the tasks that run before and after this one,
+    on any node. ``has_computed_order`` is true if Nailgun adds further relations when it starts a deployment.
     """
 
     id: str
@@ -52,6 +55,9 @@ class TaskDefinition:
     tags: tuple[str, ...] | None = None
     tasks: tuple[str, ...] = ()
     condition: str | None = None
+    predecessors: tuple[str, ...] = ()
+    successors: tuple[str, ...] = ()
+    has_computed_order: bool = False
     parameters: Mapping[str, Json] = field(default_factory=dict, repr=False)
 
 
@@ -190,6 +196,11 @@ class _TaskBody(msgspec.Struct):
     tags: _Selector = None
     tasks: _Selector = None
     condition: Json = None
+    version: Json = None
+    requires: Json = None
+    required_for: Json = None
+    cross_depends: Json = msgspec.field(default=None, name="cross-depends")
+    cross_depended_by: Json = msgspec.field(default=None, name="cross-depended-by")
     parameters: dict[str, Json] | None = None
 
     def __post_init__(self) -> None:
@@ -248,6 +259,9 @@ def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
             tags=_to_names(task.tags),
             tasks=_to_names(task.tasks) or (),
             condition=_get_expression(task.condition),
+            predecessors=tuple(filter(None, _iter_related_names(task.requires, task.cross_depends))),
+            successors=tuple(filter(None, _iter_related_names(task.required_for, task.cross_depended_by))),
+            has_computed_order=_has_computed_order(task),
             parameters=task.parameters or {},
         )
         for task in convert_body(body, list[_TaskBody], "the task list")
@@ -256,6 +270,20 @@ def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
 
 def _to_names(selector: _Selector) -> tuple[str, ...] | None:
     return (selector,) if isinstance(selector, str) else selector
+
+
+def _iter_related_names(*relation_lists: Json) -> Iterator[str | None]:
+    """Yield the task name of each relation, or None if it is computed, for example by a YAQL expression."""
+    for relations in filter(None, relation_lists):
+        for relation in relations if isinstance(relations, list) else [relations]:
+            name = relation.get("name") if isinstance(relation, dict) else relation
+            yield name if isinstance(name, str) else None
+
+
+def _has_computed_order(task: _TaskBody) -> bool:
+    # Nailgun makes a task in the format of Fuel 7 wait for the roles that are deployed before the task's own roles.
+    is_legacy = task.type not in {"stage", "skipped"} and str(task.version).startswith(("0.", "1."))
+    return is_legacy or None in _iter_related_names(task.requires, task.cross_depends)
 
 
 def _get_expression(condition: Json) -> str | None:

@@ -219,3 +219,24 @@ def test_doctor_says_what_was_scanned(cli: CommandLine, modules: Path, monkeypat
 def test_doctor_finds_the_masters_manifests(cli: CommandLine, nailgun: Nailgun) -> None:
     assert check_manifests(cli, "--nailgun", nailgun.url) == "ok: found for liberty-8.0, mitaka-9.0"
     assert check_manifests(cli, "--env", 1, "--nailgun", nailgun.url).startswith("ok: 3 tasks in ")
+
+
+def test_writers_of_a_hiera_file_are_found_however_they_name_it(scan: Scan, tmp_path: Path) -> None:
+    manifests = {
+        "literal": "file { '/etc/hiera/plugins/a.yaml': }",
+        "variables": """$directory = '/etc/hiera/plugins' $plugin = 'a' $name = "${plugin}.yaml"
+            file { 'settings': path => "${directory}/${name}" }""",
+        "class": "include m",
+        "other_file": "file { '/etc/hiera/plugins/a.yaml.bak': } # /etc/hiera/plugins/a.yaml",
+    }
+    shell_tasks = [
+        {"id": "command", "type": "shell", "role": "*", "parameters": {"cmd": "cp a /etc/hiera/plugins/a.yaml"}},
+        {"id": "script", "type": "shell", "role": "*", "parameters": {"cmd": "/etc/puppet/modules/m/write.sh"}},
+    ]
+    files = {
+        "m/manifests/init.pp": "class m { file { '/etc/hiera/plugins/a.yaml': } }",
+        "m/tasks.yaml": yaml.safe_dump(shell_tasks),
+        "m/write.sh": "echo >/etc/hiera/plugins/a.yaml",
+    }
+    reader_map = scan(write_modules(tmp_path / "modules", manifests, files=files))
+    assert reader_map.list_writers("plugins/a.yaml", None) == ["class", "command", "literal", "script", "variables"]

@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 import yaml
 
+from configdb_sync.core.readers.ordering import find_late_tasks
+from configdb_sync.fuel.nailgun.transactions import parse_deployment_tasks
 from tests.fuel.plugin.deployment_graph import (
     MASTER,
     RELEASES,
@@ -195,3 +197,39 @@ def _assign_roles(nodes: list[dict[str, Any]]) -> dict[str, list[str]]:
         if "controller" in roles:
             next_controller_roles = [role.removeprefix("primary-") for role in CONTROLLER]
     return roles_by_node
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_task_is_late_if_the_main_stage_could_not_wait_for_it(release: str) -> None:
+    """U48: the product judges by task names, and must agree with the graph of the nodes' tasks."""
+    graph = build_graph(release)
+    late_ids = find_late_tasks(parse_deployment_tasks([*load_fuel_tasks(release), *PLUGIN_TASKS]))
+    deployed_ids = get_task_names(graph.predecessors)
+    assert late_ids & deployed_ids == {MAIN, *get_task_names(graph.find_descendants((MAIN, MASTER)))}
+
+
+@pytest.mark.parametrize(
+    ("relations", "is_late"),
+    [
+        ({"requires": ["globals"], "required_for": ["logging"]}, False),
+        ({"requires": ["deploy_start"], "required_for": ["deploy_end"]}, False),
+        ({"requires": ["post_deployment_start"], "required_for": ["post_deployment_end"]}, True),
+        ({"requires": ["netconfig"]}, True),
+        ({"cross-depends": [{"name": "/^(primary-)?database$/"}]}, True),
+        ({"cross-depends": [{"name": MAIN, "role": MASTER}]}, True),
+    ],
+)
+def test_advised_order_is_a_loop_only_for_a_late_task(relations: dict[str, Any], is_late: bool) -> None:
+    tasks = [*load_fuel_tasks("9.2"), *PLUGIN_TASKS]
+    writer = {"id": "writer", "type": "puppet", "role": "*", "version": "2.0.0", **relations}
+    assert ("writer" in find_late_tasks(parse_deployment_tasks([*tasks, writer]))) == is_late
+    reordered_writer = writer | {"cross-depended-by": [{"name": MAIN, "role": MASTER}]}
+    assert bool(build([*tasks, reordered_writer], ROLES).find_cycle()) == is_late
+
+
+@pytest.mark.parametrize("fields", [{"version": "1.0.0"}, {"cross-depends": {"yaql_exp": "[]"}}])
+def test_task_with_computed_relations_is_late_unless_the_stage_already_waits_for_it(fields: dict[str, Any]) -> None:
+    writer = {"type": "puppet", "role": "*", **fields}
+    writers = [writer | {"id": "unordered"}, writer | {"id": "early", "required_for": ["pre_deployment_end"]}]
+    late_ids = find_late_tasks(parse_deployment_tasks([*load_fuel_tasks("9.2"), *PLUGIN_TASKS, *writers]))
+    assert late_ids & {"unordered", "early", "globals"} == {"unordered"}
