@@ -168,10 +168,13 @@ class StatusReader:
     def _findings(self) -> FindingStore:
         return FindingStore(self.history.database, self.clock)
 
-    def list_environments(self, query: NumberedPageQuery) -> EnvironmentPage:
-        """Return a page of environments with their last runs. Environments removed by ``node forget`` are omitted."""
+    def list_environments(self, query: NumberedPageQuery, only_id: int | None = None) -> EnvironmentPage:
+        """Return a page of environments with their last runs. Environments removed by ``node forget`` are omitted.
+
+        If ``only_id`` is given, the page contains at most that environment.
+        """
         limit = self.limits.select_page_size(query.limit)
-        list_page = partial(queries.list_environments, marker=query.marker, limit=limit)
+        list_page = partial(queries.list_environments, marker=query.marker, limit=limit, only_environment_id=only_id)
         for environment in self.registry.read(list_page).items:
             self._refresh_status(environment.environment_id)
         page = self.registry.read(list_page)

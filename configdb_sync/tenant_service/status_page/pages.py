@@ -200,8 +200,15 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
         lambda: html.render_matrix(matrix.view, Links()),
     )
     more_url = _build_next_page_url(request, matrix.view.nodes_next)
+    summaries = reader.list_environments(NumberedPageQuery(), only_id=request.environment).environments
     return _render_page(
-        request, "environment.html", matrix.view, table=table, is_fresh=matrix.is_fresh, more_url=more_url
+        request,
+        "environment.html",
+        matrix.view,
+        summary=next(iter(summaries), None),
+        table=table,
+        is_fresh=matrix.is_fresh,
+        more_url=more_url,
     )
 
 

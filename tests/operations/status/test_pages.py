@@ -17,6 +17,8 @@ from configdb_sync.operations.status.render.html import build_security_policy
 from configdb_sync.tenants.registry import open_registry
 from tests.operations.status.conftest import HOSTILE_VALUES, SCRIPT, TENANT, StatusSite
 from tests.operations.status.signing_in import FORM_CONTENT_TYPE, get_cookie_header, sign_in, without_token
+from tests.support.command_line import CommandLine
+from tests.support.trees import create_node_trees
 from tests.tenants.support import Api, Reply, read_public_port, run_tenant_service
 
 GLOBALS = "/status/environments/1/resources/globals?level=nodes=2"
@@ -381,3 +383,18 @@ def test_page_views_are_recorded_in_the_usage_log(tmp_path: Path) -> None:
     with run_tenant_service(tmp_path / "state", *arguments) as (api, _):
         api.get("/status/environments/1")
     assert '"route":"/status/environments/{environment}"' in log.read_text()
+
+
+@pytest.mark.slow
+def test_environment_page_shows_the_error_and_its_reason(tmp_path: Path) -> None:
+    cli, nodes_dir = CommandLine(tmp_path / "state"), create_node_trees(tmp_path / "trees", "1")
+    cli("sync", "--env", 5, "--from", nodes_dir)
+    (nodes_dir / "node-1/etc/hiera/globals.yaml").write_text("only_key: 1\n")
+    cli("sync", "--env", 5)
+    (environment,) = cli("status", "--format", "json", "--html", tmp_path / "status.html").json["environments"]
+    with run_tenant_service(cli.state) as (admin, _):
+        page = parse_page(admin.get("/status/environments/5"))
+    section = _PageParser()
+    section.feed((tmp_path / "status.html").read_text().partition("<section")[2])
+    for parser in (page, section):
+        assert f"Status: ERROR {environment['status_details']}" in "".join(parser.texts)
