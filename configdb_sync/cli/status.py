@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from functools import partial
+from itertools import filterfalse
 from pathlib import Path
 
 import click
@@ -29,11 +30,15 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.operations.findings.model import (
     DIFFERING_FILE_KINDS,
     JOURNAL_KINDS,
+    NO_EARLIER_VERSION,
     Finding,
     FindingKind,
     can_spread,
     describe_drift_choices,
     describe_failed_value,
+    group_findings,
+    is_erased_override,
+    is_irreversible,
 )
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
@@ -119,7 +124,7 @@ def status(
     for obstacle in export.obstacles:
         show_note(add_environment(f"Environment {obstacle.environment}: {obstacle.description}.", obstacle.environment))
     for summary in export.environments:
-        notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary, export.findings))
+        notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary, export))
         show_notes(add_environment(note, summary.environment) for note in notes)
         # The details of an ERROR are printed in full, and include these nodes.
         if (text := export.skipped_nodes.get(summary.environment)) and summary.status != "ERROR":
@@ -133,17 +138,11 @@ def status(
     return export.exit_code if exit_code else ExitCode.OK
 
 
-def _list_nodes_with_findings(
-    environment: EnvironmentStatus, findings: Sequence[Finding], kinds: Collection[FindingKind]
-) -> list[str]:
-    """Return the IDs of the environment's nodes that have a finding of one of the given kinds."""
-    matches = (
-        finding for finding in findings if finding.environment == environment.environment and finding.kind in kinds
-    )
-    return list(dict.fromkeys(finding.node for finding in matches if finding.node))
+def _list_node_ids(findings: Iterable[Finding]) -> list[str]:
+    return list(dict.fromkeys(finding.node for finding in findings if finding.node))
 
 
-def _explain_nodes(environment: EnvironmentStatus, findings: Sequence[Finding]) -> Iterator[str]:
+def _explain_nodes(environment: EnvironmentStatus, export: StatusExport) -> Iterator[str]:
     """Yield notes that explain an environment's row in the status table, starting with the failures."""
     if environment.status in {"ERROR", "DELETED"}:
         yield f"{environment.status_details}."
@@ -151,14 +150,22 @@ def _explain_nodes(environment: EnvironmentStatus, findings: Sequence[Finding]) 
         run = environment.last_run
         run_id = run.id[:SHORT_RUN_ID_LENGTH]
         yield f"the last run ended with {run.outcome}. Run `configdb-sync history show {run_id}`."
-    if node_ids := _list_nodes_with_findings(environment, findings, {FindingKind.DRIFT}):
+    findings = [finding for finding in export.findings if finding.environment == environment.environment]
+    drift = [finding for finding in findings if finding.kind is FindingKind.DRIFT]
+    if node_ids := _list_node_ids(filterfalse(is_irreversible, drift)):
         yield f"files were changed on {format_node_ids(node_ids)}. {describe_drift_choices(environment.environment)}"
-    if node_ids := _list_nodes_with_findings(environment, findings, DIFFERING_FILE_KINDS - {FindingKind.DRIFT}):
+    if node_ids := _list_node_ids(filter(is_irreversible, drift)):
+        yield (
+            f"files on {format_node_ids(node_ids)} are new or changed, and {NO_EARLIER_VERSION}."
+            " Run `configdb-sync sync` to accept them."
+        )
+    undecided_kinds = DIFFERING_FILE_KINDS - {FindingKind.DRIFT}
+    if node_ids := _list_node_ids(finding for finding in findings if finding.kind in undecided_kinds):
         yield (
             f"files on {format_node_ids(node_ids)} differ from ConfigDB."
             " Run `configdb-sync plan`, and choose which version to keep."
         )
-    if node_ids := environment.nodes.edited:
+    if node_ids := export.restorable_ids.get(environment.environment, []):
         yield (
             f"in the last seven days, a sync uploaded edits from {format_node_ids(node_ids)}."
             " `configdb-sync node restore --dry-run` shows which edits can be undone."
@@ -174,6 +181,8 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
             yield f"Environment {finding.environment}: node {finding.node}: {finding.text}."
         elif finding.kind in _EXPLAINED_KINDS:
             yield f"Environment {finding.environment}: {finding.text}."
+    for group in group_findings(filter(is_erased_override, export.findings)):
+        yield f"Environment {group[0].environment}: {format_node_ids(_list_node_ids(group))}: {group[0].text}."
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:
@@ -182,10 +191,12 @@ def _explain_undeployed_keys(export: StatusExport) -> None:
         findings = [finding for finding in export.findings if finding.environment == environment_id]
         if any(finding.kind is FindingKind.PLUGIN_DISABLED for finding in findings):
             continue  # `deploy` refuses to run until the plugin is enabled.
-        refused_names = {finding.key for finding in findings if finding.key and can_spread(finding)}
+        # Another deployment would not help these keys. The notes about their findings say what does.
+        stuck = (finding for finding in findings if can_spread(finding) or is_erased_override(finding))
+        stuck_names = {finding.key for finding in stuck if finding.key}
         if summary.unknown_reason and summary.keys:
             note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."
-        elif names := summary.list_waiting_names(refused_names):
+        elif names := summary.list_waiting_names(stuck_names):
             note = f"not deployed: {format_names(names)}. Run `configdb-sync deploy --env {environment_id}`."
         else:
             continue

@@ -54,6 +54,7 @@ PLACEHOLDERS = {
 PARSE_ONLY = (
     "deploy",
     "node restore",
+    "node forget --node",
     "serve",
     "admin services",
     "admin keystone",
@@ -62,7 +63,7 @@ PARSE_ONLY = (
     "admin encryption",
     "admin hiera-backend",
 )
-"""These start servers, or need systemd, Keystone, Nailgun, MCollective or a particular state of the key file."""
+"""These start servers, or need systemd, Keystone, Nailgun, MCollective, a removed node or a key file."""
 
 PREPARATIONS = {
     "override apply FILE": "override export --env 1 --output {directory}/file",

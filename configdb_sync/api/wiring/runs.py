@@ -14,6 +14,7 @@ from typing import Any
 
 from configdb_sync.api.wiring.fuel_state import check_plugin
 from configdb_sync.api.wiring.node_selection import select_node_ids
+from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import NodeSource, can_forget_nodes, get_provider, open_source
@@ -29,6 +30,7 @@ from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
 from configdb_sync.core.sync.locked_run import RunSession
 from configdb_sync.core.sync.options import Accept, ChangeHandling, RunOptions
@@ -235,7 +237,7 @@ class SyncJob:
             self._progress,
             settings.wait,
             settings.keep_runs,
-            on_finished=record_sync,
+            on_finished=partial(record_sync, load_reader_map=self._load_reader_map),
         )
         return self._run_session.sync()
 
@@ -278,6 +280,13 @@ class SyncJob:
             with self.optional_steps.attempt(Step.FINDINGS), closing(self._session.open_database()) as database:
                 record_internal_errors(FindingStore(database, self._session.clock), self._options.environment, failures)
                 store_status(self._session, database, self._options.environment)
+
+    def _load_reader_map(self) -> ReaderMap | None:
+        """Return the scan of the manifests, or None if it fails or the sync has too little time left for it."""
+        if self.deadline.remaining_seconds >= _REFRESH_SECONDS:
+            with self.optional_steps.attempt(Step.WARNINGS):
+                return load_reader_map(self._session, self._options.environment)
+        return None
 
     def _summarize_deployment(self, report: Report) -> DeploymentSummary | None:
         """Return a summary of which overridden keys are deployed.

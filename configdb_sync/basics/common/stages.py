@@ -19,6 +19,3 @@ STAGE_TASKS = {
     Stage.POST: "upload_data_to_configdb_post",
 }
 """The ID of each stage's task in Fuel."""
-
-LATE_TASK_ADVICE = f"make that task precede {STAGE_TASKS[Stage.MAIN]}"
-"""The hint that is shown when a Fuel task writes a Hiera file after the overrides have been applied."""

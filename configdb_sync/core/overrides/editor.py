@@ -29,7 +29,12 @@ from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOver
 from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.rule_readers import find_fragment_warnings, find_reader_warnings, list_reading_tasks
+from configdb_sync.core.overrides.rule_readers import (
+    find_fragment_warnings,
+    find_late_writer_warnings,
+    find_reader_warnings,
+    list_reading_tasks,
+)
 from configdb_sync.core.overrides.rules import (
     NO_RULES,
     BlockChange,
@@ -502,6 +507,8 @@ class OverrideEditor(OverrideView):
             list_tasks = cache(partial(list_reading_tasks, self.reader_map))
             for rule, affected_nodes in nodes_by_rule.items():
                 readers[rule] = {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
+            set_keys = [status.key for status in result.statuses]
+            warnings |= find_late_writer_warnings(set_keys, result.value_changes, nodes, self.reader_map)
         for rule, affected_nodes in nodes_by_set_rule.items():
             if affected_nodes:
                 for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map):

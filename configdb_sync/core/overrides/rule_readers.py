@@ -5,14 +5,20 @@ This module performs no I/O.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
+from functools import cache, partial
+from itertools import product
 
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import Rendering, creates_partial_mapping
+from configdb_sync.core.overrides.results import ValueChange
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.service_options import FUEL_9_0_NAMES, iter_option_leaves
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
@@ -47,6 +53,36 @@ def find_reader_warnings(
             old_key, new_key = (format_key((rule.key[0], name, *rule.key[2:])) for name in (old_name, resource_type))
             message = f"write {old_key} for Fuel 9.0, and {new_key} from 9.2 on"
             yield OverrideWarning(WarningKind.OPTION_NAME, rule.key, message, rule.scope, rule.data_source)
+
+
+def describe_late_writers(reader_map: ReaderMap, path: str, roles: Collection[str] | None) -> str | None:
+    """Return why a key in a Hiera file cannot be overridden for some tasks, or None if no reason is known (U48).
+
+    ``path`` is relative to ``/etc/hiera``.
+    """
+    task_ids = [task_id for task_id in reader_map.list_writers(path, roles) if task_id in reader_map.late_ids]
+    if not task_ids:
+        return None
+    return (
+        f"the key cannot be overridden for the tasks that follow {format_names(task_ids)}, which may rewrite {path}"
+        " and cannot run before the overrides are written"
+    )
+
+
+def find_late_writer_warnings(
+    keys: Collection[KeyPath], changes: Iterable[ValueChange], nodes: Iterable[Node], reader_map: ReaderMap
+) -> dict[OverrideWarning, list[str]]:
+    """Return a warning, with its node IDs, for each of ``keys`` in a file that a late task may rewrite (U48)."""
+    node_ids_by_warning: dict[OverrideWarning, dict[str, None]] = defaultdict(dict)
+    roles_by_id = {node.id: node.roles for node in nodes}
+    describe = cache(partial(describe_late_writers, reader_map))
+    for change in changes:
+        changed_keys = [key for key in keys if is_overlapping(key, change.key)]
+        for key, node_id in product(changed_keys, change.node_ids):
+            if reason := describe(f"{change.data_source}.yaml", roles_by_id.get(node_id)):
+                message = f"{format_key(key)}: {reason}; change the plugin's settings or a service option instead"
+                node_ids_by_warning[OverrideWarning(WarningKind.LATE_WRITER, key, message)][node_id] = None
+    return {warning: list(node_ids) for warning, node_ids in node_ids_by_warning.items()}
 
 
 def find_fragment_readers(

@@ -5,6 +5,7 @@ The warnings appear in the output of plans, syncs, the watcher and the override 
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
@@ -64,6 +65,7 @@ class WarningKind(StrEnum):
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"
     NO_READER = "no-reader"
+    LATE_WRITER = "late-writer"
     NO_SERVICE = "no-service"
     PARTIAL_MAPPING = "partial-mapping"
     OPTION_FILE = "option-file"
@@ -124,6 +126,12 @@ def find_state_warnings(
             source, levels, key = override.address
             subject = f"the raw override of {format_key([key])} {override.address.location}"
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+
+
+def advise_forgetting(node_name: str) -> str:
+    """Return the hint for deleting the overrides of a node that no longer exists (U48)."""
+    node = shlex.quote(node_name)
+    return f"delete its overrides with `configdb-sync node forget --node {node} --delete --remove-overrides`"
 
 
 def describe_change(key: KeyPath) -> str:

@@ -65,6 +65,7 @@ class DocumentChange:
         updates_overrides: Whether the override blocks rendered from rules will change.
         node_changes: The manual edits of the file since the last sync. An edit that is uploaded also appears in
             ``value_changes``. An edit of an overridden key is never uploaded (U36).
+        has_earlier_values: Whether the values from before ``node_changes`` are known. A new file has none.
     """
 
     data_source: str
@@ -76,6 +77,7 @@ class DocumentChange:
     digests: Digests
     updates_overrides: bool = False
     node_changes: tuple[LeafChange, ...] = ()
+    has_earlier_values: bool = True
 
     @property
     def uploads_values(self) -> bool:

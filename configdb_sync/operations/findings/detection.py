@@ -5,8 +5,9 @@ This module performs no I/O.
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
@@ -14,15 +15,17 @@ from msgspec.structs import replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
-from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
+from configdb_sync.basics.common.names import format_names, natural_sort_key, sanitize_line
+from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.rule_readers import describe_late_writers
 from configdb_sync.core.overrides.rules import DamagedRulesError
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState, State
+from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import NodeReport
@@ -37,7 +40,13 @@ from configdb_sync.errors import (
     UnsafeError,
 )
 from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
-from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind
+from configdb_sync.operations.findings.model import (
+    JOURNAL_KINDS,
+    NO_EARLIER_VERSION,
+    OVERRIDE_ERASED,
+    Finding,
+    FindingKind,
+)
 
 KeysByFile: TypeAlias = Mapping[tuple[str, str], Sequence[KeyPath]]
 """Keys by node ID and data source."""
@@ -113,13 +122,15 @@ def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_d
 
 def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
     """Return a finding for each node that was synced before but was not found now."""
-    remedy = (
-        "run `configdb-sync node forget`"
-        if can_forget
-        else "configure access to Nailgun so that configdb-sync can confirm the removal"
-    )
-    text = f"was synced before but was not found. Check that the node is running. If it was removed, {remedy}"
-    return [Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id) for node_id in plan.missing_ids]
+    findings = []
+    for node_id in plan.missing_ids:
+        remedy = "configure access to Nailgun so that configdb-sync can confirm the removal"
+        if can_forget:
+            node = shlex.quote(node_id)
+            remedy = f"run `configdb-sync node forget --node {node} --delete`"
+        text = f"was synced before but was not found. Check that the node is running. If it was removed, {remedy}"
+        findings.append(Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id))
+    return findings
 
 
 def collect_run_findings(
@@ -185,22 +196,39 @@ def collect_deployment_findings(
     return findings
 
 
-def find_restored_overrides(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
+def find_restored_overrides(
+    environment_id: int, nodes: Iterable[NodeReport], load_reader_map: Callable[[], ReaderMap | None]
+) -> Iterator[Finding]:
     """Yield a finding for each override that the ``post`` stage had to write again (U38).
 
     This happens when a Fuel task overwrites a Hiera file after the ``main`` stage. Later tasks may then have read the
-    file without the override.
+    file without the override. ``load_reader_map`` is called only in that case, to identify the task.
     """
     for node in nodes:
         paths = {change.data_source: change.path for change in node.plan.changes}
+        roles = node.plan.inventory_node.roles if node.plan.inventory_node else None
         for entry in node.observation.restored_keys if node.observation else ():
             key = format_key(entry.key)
-            files = sanitize_line(", ".join(sorted(paths[source] for source in entry.changed_sources)))
-            text = (
-                f"a task wrote {files} without the override of {key}, so services may not be using the override."
-                f" To fix this, {LATE_TASK_ADVICE}, and run `configdb-sync deploy`"
-            )
+            files = sorted(paths[source] for source in entry.changed_sources)
+            advice = _advise_on_writers(files, roles, load_reader_map())
+            text = sanitize_line(f"{OVERRIDE_ERASED} {key} from {', '.join(files)}, so {advice}")
             yield Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node.plan.node, key=key)
+
+
+def _advise_on_writers(paths: Sequence[str], roles: Collection[str] | None, reader_map: ReaderMap | None) -> str:
+    """Advise a new task order only if every file's writer is known and can run earlier. Otherwise, it may be a loop."""
+    removal = "Remove the override, and run `configdb-sync deploy`"
+    if reader_map is None or not all(reader_map.list_writers(path, roles) for path in paths):
+        return f"the key cannot be overridden for the tasks that follow that task, which was not identified. {removal}"
+    for path in paths:
+        if reason := describe_late_writers(reader_map, path, roles):
+            return f"{reason}. {removal}"
+    task_ids = sorted({task_id for path in paths for task_id in reader_map.list_writers(path, roles)})
+    return (
+        f"services may not be using it. Add 'cross-depended-by: [{{name: {STAGE_TASKS[Stage.MAIN]}, role: master}}]'"
+        f" to {format_names(task_ids)} in the plugin's deployment_tasks.yaml. Then run `fuel plugins --sync` and"
+        " `configdb-sync deploy`"
+    )
 
 
 def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
@@ -300,6 +328,8 @@ def _find_drifted(plan: Plan, edited_keys: KeysByFile) -> Iterator[Finding]:
                     text=f"{finding.text}; the next sync will discard the edit to {names},"
                     " because overrides take precedence",
                 )
+            if not change.has_earlier_values:
+                finding = replace(finding, text=f"{finding.text}; {NO_EARLIER_VERSION}")
             yield finding
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import cache
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -19,6 +20,7 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
@@ -60,8 +62,11 @@ _PLAN_FAILURE_KINDS = frozenset(
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 
 
-def record_sync(run: Run, report: Report) -> None:
-    """Update the findings after a sync: record the problems that remain, and resolve the problems that were fixed."""
+def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMap | None]) -> None:
+    """Update the findings after a sync: record the problems that remain, and resolve the problems that were fixed.
+
+    ``load_reader_map`` is called only if a task has erased an override.
+    """
     environment_id, options = report.environment, run.options
     nodes: dict[str, NodeReport] = {}
     if can_evaluate_nodes(run):
@@ -108,7 +113,7 @@ def record_sync(run: Run, report: Report) -> None:
         # these errors as findings so that they are noticed.
         findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
     if options.stage is Stage.POST:
-        findings += find_restored_overrides(environment_id, nodes.values())
+        findings += find_restored_overrides(environment_id, nodes.values(), cache(load_reader_map))
     store.save(environment_id, findings, is_fixed)
 
 
@@ -349,7 +354,8 @@ def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = 
     ``node forget``.
     """
     now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --delete"
-    finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
+    text = f"it was deleted in Fuel; run `{command}`, or `{command} --remove-overrides` if its nodes have overrides"
+    finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, text)
     store.save(environment_id, [] if forget else [finding], lambda _: True)
     store.save_round(WatchRound(environment_id, now, now, FORGOTTEN if forget else DELETED, finding.text))
 

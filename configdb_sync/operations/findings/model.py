@@ -112,8 +112,15 @@ NEXT_COMMANDS = {
     FindingKind.SERVICE_DOWN: "deploy",
     FindingKind.ROLLOUT_UNFINISHED: "deploy",
     FindingKind.ROLLOUT_INTERRUPTED: "deploy",
+    FindingKind.NODE_WITHOUT_RUN: "sync",
+    FindingKind.RUN_FAILED: "sync",
+    FindingKind.RUN_MISSING: "sync",
 }
 """The suggested next command for each finding kind. Kinds without a suggestion are omitted."""
+NO_EARLIER_VERSION = "there is no earlier version to restore"
+"""The end of the text of a ``drifted`` finding that ``node restore`` cannot resolve, such as one about a new file."""
+OVERRIDE_ERASED = "a task erased the override of"
+"""The start of the text of a ``not-deployed`` finding that another deployment would only repeat."""
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -179,13 +186,34 @@ def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
     """
     groups = defaultdict(list)
     for finding in findings:
-        groups[finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(finding)
+        groups[finding.environment, finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(
+            finding
+        )
     return sorted(groups.values(), key=lambda group: group[0].kind is FindingKind.PENDING)
 
 
 def can_spread(finding: Finding) -> bool:
     """Return whether a finding reports a failed value that cannot be blocked (U39)."""
     return finding.kind is FindingKind.VALUE_FAILED and NOT_BLOCKED in finding.text
+
+
+def is_irreversible(finding: Finding) -> bool:
+    """Return whether a finding reports a changed file that ``node restore`` cannot restore (U48)."""
+    return finding.kind is FindingKind.DRIFT and finding.text.endswith(NO_EARLIER_VERSION)
+
+
+def is_erased_override(finding: Finding) -> bool:
+    """Return whether a finding reports an override that a task erased. Its text contains the fix (U48)."""
+    return finding.kind is FindingKind.NOT_DEPLOYED and finding.text.startswith(OVERRIDE_ERASED)
+
+
+def list_next_commands(finding: Finding) -> dict[str, str]:
+    """Return the commands that resolve a finding, each with its purpose if the operator must choose (U48)."""
+    if finding.kind is FindingKind.DRIFT:
+        return {"sync": DRIFT_CHOICES["sync"]} if is_irreversible(finding) else DRIFT_CHOICES
+    if finding.kind in NEXT_COMMANDS and not is_erased_override(finding):
+        return {NEXT_COMMANDS[finding.kind]: ""}
+    return {}
 
 
 def describe_failed_value(finding: Finding) -> str:

@@ -19,6 +19,7 @@ from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Attempt, AttemptedValue, Rule, Scope
 from configdb_sync.core.overrides.warnings import (
     WarningKind,
+    advise_forgetting,
     describe_failure,
     describe_unfinished_change,
 )
@@ -138,6 +139,8 @@ class OverrideFindings:
                 noun = "node" if len(messages_by_node) == 1 else "nodes"
                 first_message = next(iter(messages_by_node.values()))
                 text = f"{noun} {format_names(messages_by_node)}: {first_message}"
+                if kind is FindingKind.OVERRIDE_WITHOUT_EFFECT:
+                    text += "; change or remove the override"
                 yield self._build_finding(kind, text, override, count=len(messages_by_node))
 
     def _find_orphans(self) -> Iterator[Finding]:
@@ -150,8 +153,10 @@ class OverrideFindings:
             else:
                 # Do not reuse the warning text. It lists keys from all data sources, which may belong to different
                 # tenants.
+                _, node_name = warning.scope[-1]
+                text = f"the raw override belongs to a removed node; {advise_forgetting(node_name)}"
                 texts = {
-                    _OverrideId(source, levels, (key,)): "the raw override belongs to a removed node"
+                    _OverrideId(source, levels, (key,)): text
                     for source, levels, key in self.raw
                     if levels[-1:] == warning.scope[-1:]
                 }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 
 from msgspec.structs import asdict
 
@@ -11,6 +12,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.infrastructure.store.records import load_edited_keys
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.model import Finding
 from configdb_sync.operations.findings.store import FindingStore
@@ -54,6 +56,8 @@ class StatusExport:
     """A description of the nodes that are erased or could not be checked, by environment ID. It may be empty."""
     obstacles: Sequence[Obstacle] = ()
     """The reasons why deployments fail, including those of environments that have no status."""
+    restorable_ids: Mapping[int, list[str]] = field(default_factory=dict)
+    """The edited nodes on which ``node restore`` can still undo an uploaded edit, by environment ID (U48)."""
 
     @property
     def summaries(self) -> list[EnvironmentSummary]:
@@ -126,4 +130,10 @@ def build_export(
         environments,
         render_single_file(reader, environments, history.clock.now()) if with_html else None,
         obstacles=obstacles,
+        restorable_ids={entry.environment: _list_restorable_ids(registry, entry) for entry in environments},
     )
+
+
+def _list_restorable_ids(registry: Registry, status: EnvironmentStatus) -> list[str]:
+    load_keys = partial(load_edited_keys, registry.database, status.environment)
+    return [node_id for node_id in status.nodes.edited if load_keys(node_id)]

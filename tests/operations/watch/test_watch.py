@@ -118,7 +118,7 @@ def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nod
 @pytest.mark.slow
 def test_suggested_command_names_the_environment_of_its_finding(synced_cli: CommandLine) -> None:
     assert synced_cli("override", "set", "debug=true", "--node", 9, "--new-node", "--new-key").code == ExitCode.OK
-    assert "`configdb-sync node forget --env 5`" in synced_cli("watch").out
+    assert "`configdb-sync node forget --node 9 --delete --remove-overrides --env 5`" in synced_cli("watch").out
 
 
 @pytest.mark.slow

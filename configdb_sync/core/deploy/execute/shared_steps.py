@@ -17,7 +17,6 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
-from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
@@ -314,9 +313,8 @@ def report_outcome(
         *(
             RolloutFailedError(
                 f"an override may have been missing from the Hiera files while the tasks ran: {line}",
-                hint="check `configdb-sync history list` for a stage that failed or could not reach Nailgun. If a"
-                f" Fuel task rewrote a Hiera file after the overrides were applied, {LATE_TASK_ADVICE}. Then deploy"
-                " again",
+                hint="if a task rewrote a Hiera file, `configdb-sync status` says what to do. Otherwise, check"
+                " `configdb-sync history list` for a stage that failed or could not reach Nailgun, and deploy again",
             )
             for line in group_by_line(missed_keys)
         )

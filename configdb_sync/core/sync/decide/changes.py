@@ -131,4 +131,10 @@ def _add_changed_keys(
         written = replace_leaves({}, {leaf.path: leaf.written_values[-1]}, {})
         edited = replace_leaves({}, {leaf.path: leaf.file_value}, {})
         node_changes += diff_documents(written, edited, masker)
-    return replace(change, value_changes=value_changes, file_changes=file_changes, node_changes=node_changes)
+    return replace(
+        change,
+        value_changes=value_changes,
+        file_changes=file_changes,
+        node_changes=node_changes,
+        has_earlier_values=bool(node_values.values_before_edits or node_values.edited_leaves),
+    )

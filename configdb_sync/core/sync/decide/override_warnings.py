@@ -16,6 +16,7 @@ from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
     WarningKind,
+    advise_forgetting,
     find_blocked_change_warnings,
     find_expiry_warnings,
     find_gap_warnings,
@@ -66,17 +67,22 @@ def find_orphan_warnings(
 
     ``node_ids`` lists all nodes in the environment. ``examined_nodes`` lists the nodes that this sync examined.
     """
-    alternative = "`configdb-sync node forget`" if can_forget else "check that the node is running"
-    hint = f"use `configdb-sync node replace OLD NEW` or {alternative}"
+
+    def build_hint(node_name: str) -> str:
+        alternative = advise_forgetting(node_name) if can_forget else "check that the node is running"
+        return f"if the node was replaced, use `configdb-sync node replace OLD NEW`; otherwise, {alternative}"
+
     for rule in rules.rule_set.rules:
         if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
-            message = f"{rule} reaches no node; {hint}"
+            message = f"{rule} reaches no node; {build_hint(rule.scope.name)}"
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
     for levels in _list_abandoned_levels(inventory, examined_nodes, node_ids):
         key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
         if key_paths:
             subject = f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
-            yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], f"{subject} reach no node; {hint}", levels)
+            _, node_name = levels[-1]
+            message = f"{subject} reach no node; {build_hint(node_name)}"
+            yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], message, levels)
 
 
 def _list_abandoned_levels(

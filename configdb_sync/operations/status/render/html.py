@@ -30,7 +30,13 @@ from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import identify_cause
-from configdb_sync.operations.findings.model import DRIFT_CHOICES, NEXT_COMMANDS, FindingKind, group_findings
+from configdb_sync.operations.findings.model import (
+    DRIFT_CHOICES,
+    Finding,
+    FindingKind,
+    group_findings,
+    list_next_commands,
+)
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.operations.status.representations import FileStates, MatrixColumn, MatrixView
 
@@ -46,16 +52,8 @@ FILE_STATE_DESCRIPTIONS = {
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "No known changes are waiting for a sync or a deployment.",
 }
-_COMMANDS = {
-    State.SYNCED.value: {"deploy": ""},
-    State.DRIFTED.value: DRIFT_CHOICES,
-    **{kind.value: {command: ""} for kind, command in NEXT_COMMANDS.items()},
-}
-"""The suggested commands for each file state or finding kind.
-
-Each command maps to a description of its purpose, which is empty if there is only one command. ``pending`` and
-``drifted`` are both file states and finding kinds, so one entry serves both uses.
-"""
+_COMMANDS = {State.PENDING.value: {"sync": ""}, State.SYNCED.value: {"deploy": ""}, State.DRIFTED.value: DRIFT_CHOICES}
+"""The suggested commands for each file state, each with its purpose if the operator must choose."""
 _STATES_BY_FINDING_KIND = {
     FindingKind.PENDING: State.PENDING,
     FindingKind.OVERRIDE_EXPIRED: State.PENDING,
@@ -180,7 +178,7 @@ def format_age(time: datetime, now: datetime | None) -> str:
     return f"{format_count(count, unit)} ago"
 
 
-def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> dict[str, str]:
+def suggest_commands(subject: str | Finding, environment_id: int, node_ids: Sequence[str] = ()) -> dict[str, str]:
     """Return the commands that an operator can run to resolve a state, such as ``drifted``, or a finding.
 
     The result maps each command to a description, which may be empty.
@@ -191,11 +189,14 @@ def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = 
     Commands for the ``drifted`` state always list the nodes. Otherwise, they could accept or undo unrelated edits on
     other nodes.
     """
-    lists_nodes = len(node_ids) <= _MAX_NODES_IN_COMMAND or state == State.DRIFTED
+    if isinstance(subject, Finding):
+        purposes, is_drift = list_next_commands(subject), subject.kind is FindingKind.DRIFT
+    else:
+        purposes, is_drift = _COMMANDS.get(subject, {}), subject == State.DRIFTED
+    lists_nodes = len(node_ids) <= _MAX_NODES_IN_COMMAND or is_drift
     selection = f" --node {shlex.quote(','.join(node_ids))}" if node_ids and lists_nodes else ""
     return {
-        f"configdb-sync {command} --env {environment_id}{selection}": purpose
-        for command, purpose in _COMMANDS.get(state, {}).items()
+        f"configdb-sync {command} --env {environment_id}{selection}": purpose for command, purpose in purposes.items()
     }
 
 
