@@ -37,7 +37,7 @@ from configdb_sync.infrastructure.http.transport import HttpRequest, HttpRespons
 from configdb_sync.infrastructure.http.urls import strip_cache_buster
 from tests.support.fixtures import YAML_LOADER, require_data
 from tests.support.keystone import EXISTING_TOKEN, PASSWORD, PROJECT, USER, StubKeystone
-from tests.support.transactions import Reply, StoredTransaction, TransactionEngine
+from tests.support.transactions import STAGE_TASKS, Reply, StoredTransaction, TransactionEngine
 
 Handler = Callable[[Request], Response]
 
@@ -173,6 +173,12 @@ class Nailgun:
         for node in self.nodes:
             node["status"] = status
         return self
+
+    def set_plugin(self, *, is_enabled: bool) -> None:
+        """Save the plugin's checkbox. Nailgun leaves the tasks of a disabled plugin out of its deployments."""
+        metadata = {"enabled": is_enabled, "chosen_id": 1, "versions": [{"metadata": {"plugin_id": 1}}]}
+        self.attributes["editable"]["configdb-sync"] = {"metadata": metadata}
+        self.engine.disabled = set() if is_enabled else set(STAGE_TASKS.values())
 
     def disable_authentication(self) -> Nailgun:
         """Disable authentication. Since Newton, every request then fails."""

@@ -56,7 +56,7 @@ class LifeCycle:
         actions["upload_configuration"] = partial(self._write_file, "astute", self._upload)
         actions["globals"] = partial(self._write_file, "globals", self._compute_globals)
         actions["create_resources"] = self._read_keys
-        self.set_plugin(is_enabled=True)
+        self.fuel.nailgun.set_plugin(is_enabled=True)
         self.deploy(force=True)
 
     @property
@@ -99,12 +99,6 @@ class LifeCycle:
         self.fuel.engine.provision(nodes, status)
         for node in nodes:
             self._erase(node["id"])
-
-    def set_plugin(self, *, is_enabled: bool) -> None:
-        """Save the plugin's checkbox. Nailgun leaves the tasks of a disabled plugin out of its deployments."""
-        metadata = {"enabled": is_enabled, "chosen_id": 1, "versions": [{"metadata": {"plugin_id": 1}}]}
-        self.fuel.nailgun.attributes["editable"]["configdb-sync"] = {"metadata": metadata}
-        self.fuel.engine.disabled = set() if is_enabled else set(STAGE_TASKS.values())
 
     def deploy(self, *, force: bool = False, stop_at: str | None = None, fail_at: str | None = None) -> None:
         """Press Deploy Changes. It can be stopped when it reaches a task, or a task can fail on the last node."""

@@ -243,6 +243,13 @@ def skip_stage(fuel: FuelCloud) -> Step:
     return Step("press Deploy Changes again", fuel.engine.deploy_changes)
 
 
+@causes(FindingKind.PLUGIN_DISABLED)
+def disable_plugin(fuel: FuelCloud) -> Step:
+    sync_override(fuel)
+    fuel.nailgun.set_plugin(is_enabled=False)
+    return Step("tick ConfigDB synchronization", lambda: fuel.nailgun.set_plugin(is_enabled=True))
+
+
 @causes(FindingKind.INTERNAL_ERROR)
 def meet_bug(fuel: FuelCloud) -> None:
     with closing(fuel.env.session.open_database()) as database:

@@ -139,7 +139,7 @@ class LifeCycleMachine(RuleBasedStateMachine):
 
     @rule(deploys=st.booleans(), command=CHECKS)
     def switch_plugin(self, deploys: bool, command: str | None) -> None:
-        self.world.set_plugin(is_enabled=bool(self.world.fuel.engine.disabled))
+        self.world.fuel.nailgun.set_plugin(is_enabled=bool(self.world.fuel.engine.disabled))
         if deploys:
             self.deploy(False, None, None)
         self.check(command)
