@@ -6,11 +6,16 @@ The marker has two purposes:
   whereas a program that regenerates the file removes it.
 * It lists the overridden keys, without their values, so that the overrides can be identified even if the sync records
   are lost.
+
+The list is JSON in hexadecimal, so that a script that searches the file for a key does not find the marker (U45). Unlike
+base64, this encoding cannot spell a name by chance, because ASCII text never yields two letters in a row. Releases up to
+0.1.4 wrote plain JSON, which is still read.
 """
 
 from __future__ import annotations
 
 import json
+from binascii import hexlify, unhexlify
 from codecs import BOM_UTF8
 from collections.abc import Iterator
 
@@ -51,8 +56,10 @@ def read_marker(raw: bytes) -> Marker | None:
     line = _find_marker_line(text)
     if line is None:
         return None
+    key_list = text[line].removeprefix(_PREFIX).strip()
     try:
-        marker = msgspec.convert(json.loads(text[line].removeprefix(_PREFIX)), Marker)
+        json_text = key_list if key_list.startswith(b"{") else unhexlify(key_list)
+        marker = msgspec.convert(json.loads(json_text), Marker)
     except (ValueError, msgspec.ValidationError, RecursionError):
         return Marker()
     return marker if all((*marker.keys, *marker.unknown)) else Marker()
@@ -66,8 +73,8 @@ def replace_marker(raw: bytes, marker: Marker | None) -> bytes:
         return bom + text
     # The single-byte search is only an optimization. See ``_find_marker_line``.
     newline = b"\r\n" if b"\r" in text and b"\r\n" in text else b"\n"
-    # JSON escapes everything but printable ASCII, so no key can end the comment.
-    return bom + _PREFIX + json.dumps(msgspec.to_builtins(marker)).encode("ascii") + newline + text
+    json_text = json.dumps(msgspec.to_builtins(marker), separators=(",", ":"))
+    return bom + _PREFIX + hexlify(json_text.encode("ascii")) + newline + text
 
 
 def _iter_unmarked_parts(text: bytes) -> Iterator[bytes]:

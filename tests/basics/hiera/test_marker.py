@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import re
+import string
+from binascii import hexlify
+from collections.abc import Callable
+
 import pytest
 
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.marker import Marker, read_marker, replace_marker
 from tests.basics.hiera.ruby_oracle import RubyOracle
 
+SENTENCE = b"# Overridden by configdb-sync (keep this line): "
 MARKER = Marker(changed=(("nova", "a.b"), ("line\nbreak: \x85\u2028\x7f",)), added=(("",),))
 FILES = [b"---\na: 1\n", b"a: 1", b"a: 1\r\nb: 2\r\n", b"%YAML 1.1\n---\na: 1\n", b"--- {a: 1}\n", b"  a: 1\n"]
 
@@ -28,7 +34,21 @@ def test_marker_is_found_below_lines_that_an_editor_has_added() -> None:
     assert read_marker(b"# mine\n" + replace_marker(b"a: 1\n", MARKER)) == MARKER
 
 
+def test_search_for_a_name_does_not_find_the_marker() -> None:
+    """U45: scripts run commands such as ``grep libvirt_type astute.yaml``."""
+    marker = Marker((("libvirt_type",), ("vips", "public")), added=(("db", "caf\xe9"),), unknown=((string.printable,),))
+    line = replace_marker(b"", marker)
+    assert line.startswith(SENTENCE)
+    assert not re.search(rb"[^0-9]{2}", line.removeprefix(SENTENCE).strip())
+
+
+def test_marker_of_0_1_4_is_read_and_replaced() -> None:
+    raw = SENTENCE + b'{"changed": [["nova", "port"]], "added": [["a"]]}\r\na: 1\r\n'
+    assert read_marker(raw) == Marker(changed=(("nova", "port"),), added=(("a",),))
+    assert replace_marker(raw, MARKER) == replace_marker(b"a: 1\r\n", MARKER)
+
+
+@pytest.mark.parametrize("encode", [bytes, hexlify])
 @pytest.mark.parametrize("text", [b"", b"{}", b"\xff", b'{"added": [[]]}', b'{"added": 1}', b"[" * 100_000], ids=len)
-def test_malformed_marker_names_no_keys(text: bytes) -> None:
-    prefix, _, _ = replace_marker(b"", MARKER).partition(b"{")
-    assert read_marker(prefix + text + b"\na: 1\n") == Marker()
+def test_malformed_marker_names_no_keys(text: bytes, encode: Callable[[bytes], bytes]) -> None:
+    assert read_marker(SENTENCE + encode(text) + b"\na: 1\n") == Marker()
