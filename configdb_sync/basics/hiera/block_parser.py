@@ -136,17 +136,26 @@ class Block:
         duplicates: The duplicate keys, with line numbers relative to the start of the chunk.
         anchors: The YAML anchors that the chunk defines.
         external_anchors: The names of the anchors from earlier chunks that this chunk refers to.
+        ignored_line: See ``ParsedYaml``. Only an entire file can have a second document.
     """
 
     entries: tuple[KeyEntry, ...]
     duplicates: tuple[DuplicateKey, ...] = ()
     anchors: Mapping[str, Anchor] = field(default_factory=dict)
     external_anchors: frozenset[str] = frozenset()
+    ignored_line: int | None = None
 
     @property
     def cost(self) -> int:
         """The number of JSON characters in the block."""
         return sum(len(entry.json_member) for entry in self.entries)
+
+    def format_warnings(self) -> list[str]:
+        """Return the warnings about a block that is an entire file."""
+        warnings = format_duplicate_warnings(self.duplicates)
+        if self.ignored_line:
+            warnings.append(f"Hiera reads only the first YAML document, so it ignores line {self.ignored_line} onward")
+        return warnings
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,7 +213,7 @@ class BlockParser:
         """Parse a YAML mapping or an empty document in a single pass."""
         parsed = parse_yaml(text, self.scalar_cache, anchors)
         if parsed.is_empty:
-            return Block(())
+            return Block((), ignored_line=parsed.ignored_line)
         if not isinstance(parsed.value, dict):
             kind = "a list" if isinstance(parsed.value, list) else "a single value"
             raise build_document_error(
@@ -223,9 +232,8 @@ class BlockParser:
             # The two keys are not written in the same mapping, so a merge has brought them together.
             raise _build_collision_error("a merged key also appears") from None
         duplicates = find_duplicate_keys(text, self.scalar_cache) if parsed.has_duplicates else ()
-        return Block(
-            entries, tuple(islice(duplicates, _MAX_DUPLICATE_WARNINGS + 1)), parsed.anchors, parsed.external_anchors
-        )
+        first_duplicates = tuple(islice(duplicates, _MAX_DUPLICATE_WARNINGS + 1))
+        return Block(entries, first_duplicates, parsed.anchors, parsed.external_anchors, parsed.ignored_line)
 
     def _parse_key_by_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
         """Parse a key whose value is a large mapping or list, one child at a time. Raises ``_CannotSplitError``.

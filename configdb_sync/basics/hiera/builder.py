@@ -6,6 +6,7 @@ handling of scalars, tags, merge keys, aliases and duplicate keys (``docs/design
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
@@ -42,6 +43,8 @@ MAX_ALIAS_EXPANSION_CHARS = 1 << 21
 
 _STR_ONLY = frozenset({str})
 _UNKNOWN = object()
+_DOCUMENT_START = re.compile(r"^---(?!\S)", re.MULTILINE)
+_CONTENT_LINE = re.compile(r"^(?:---|\.\.\.)?+[ \t]*+[^#\s]", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +67,7 @@ class ParsedYaml:
     Attributes:
         anchors: The last definition of each anchor in the string.
         external_anchors: The names of the anchors that the string uses but does not define.
+        ignored_line: The number of the first line with content after the first document, if there is one.
     """
 
     value: Value
@@ -72,14 +76,14 @@ class ParsedYaml:
     has_duplicates: bool = False
     anchors: Mapping[str, Anchor] = field(default_factory=dict)
     external_anchors: frozenset[str] = frozenset()
+    ignored_line: int | None = None
 
 
 def parse_yaml(text: str, scalar_cache: ScalarCache, anchors: Mapping[str, Anchor] | None = None) -> ParsedYaml:
-    """Parse a single YAML document without a BOM. ``anchors`` are the anchors defined before the text.
+    """Parse the first YAML document of a text without a BOM. ``anchors`` are the anchors defined before the text.
 
     Raises ``UnreadableDocumentError`` if libyaml or Ruby would reject the text, or if JSON cannot represent one of its
-    tags or scalars. The same error is raised for multiple documents, recursive aliases, excessive nesting and excessive
-    alias expansion.
+    tags or scalars. The same error is raised for recursive aliases, excessive nesting and excessive alias expansion.
     """
     builder = _ValueBuilder(text, scalar_cache, anchors or {})
     try:
@@ -121,14 +125,11 @@ class _ValueBuilder:
         if type(self.next_event()) is STREAM_END:
             return ParsedYaml(None, is_empty=True)
         first_event = self.next_event()
-        self._build_values_until_document_end(first_event)
-        event = self.next_event()
-        if type(event) is not STREAM_END:
-            raise build_document_error(
-                "found a second YAML document, but a Hiera file must have only one",
-                Position.from_mark(event.start_mark, self.text),
-                "merge the documents",
-            )
+        document_end = self._build_values_until_document_end(first_event)
+        if not (document_end.explicit or _DOCUMENT_START.match(self.text, document_end.start_mark.index)):
+            # A line with too little indentation also ends a document. That is damage, which the parser reports here.
+            self.next_event()
+        ignored = _CONTENT_LINE.search(self.text, document_end.start_mark.index)
         value = MERGE.text if self.children[0] is MERGE else self.children[0]
         is_empty = (
             isinstance(first_event, SCALAR)
@@ -143,9 +144,11 @@ class _ValueBuilder:
             self.has_duplicates,
             self.anchors,
             frozenset(self.external_anchors),
+            ignored and self.text.count("\n", 0, ignored.start()) + 1,
         )
 
-    def _build_values_until_document_end(self, event: Any) -> None:
+    def _build_values_until_document_end(self, event: Any) -> Any:
+        """Build the document's value, and return the event that ends the document."""
         # This is the hot loop, so quoted and cached plain scalars are resolved inline.
         next_event = self.next_event
         cached_scalars = self.scalar_cache.values
@@ -171,7 +174,7 @@ class _ValueBuilder:
             elif event_type is ALIAS:
                 self._expand_alias(event)
             else:
-                return
+                return event
             event = next_event()
 
     def _build_error(self, event: Any, reason: str, hint: str = QUOTING_HINT) -> UnreadableDocumentError:

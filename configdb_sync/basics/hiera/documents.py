@@ -197,7 +197,7 @@ class HieraReader:
             except UnreadableDocumentError as error:
                 raise add_symlink_hint(error, text) from None
             self._block_cache.put(cache_key, block, len(text) + block.cost)
-        return {entry.key: entry for entry in block.entries}, format_duplicate_warnings(block.duplicates)
+        return {entry.key: entry for entry in block.entries}, block.format_warnings()
 
 
 def _has_single_key(block: Block) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64decode
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -25,18 +26,21 @@ STREAM_END: Any = events.StreamEndEvent
 
 
 def iter_events(text: str) -> Iterator[Any]:
-    """Yield libyaml's parser events for ``text``, omitting ``STREAM_END``.
+    """Yield libyaml's parser events up to the end of the first document, because Ruby ignores the rest of ``text``.
 
     ``text`` must not start with a byte order mark. Raises ``yaml.YAMLError`` if it is not valid YAML.
     """
     next_event = CParser(text).get_event
     while type(event := next_event()) is not STREAM_END:
         yield event
+        if type(event) is DOCUMENT_END:
+            return
 
 
 _CORE_TAG_PREFIX = "tag:yaml.org,2002:"
 _STRING_TAGS = frozenset({_CORE_TAG_PREFIX + "str", "!str"})
 _FLOAT_TAGS = frozenset({_CORE_TAG_PREFIX + "float", "!float"})
+_BINARY_TAGS = frozenset({_CORE_TAG_PREFIX + "binary", "!binary"})
 _SYMBOL_TAGS = frozenset({"!ruby/sym", "!ruby/symbol"})
 # Psych ignores these tags and resolves the scalar by its text.
 _IGNORED_TAGS = frozenset(
@@ -94,7 +98,18 @@ def resolve_scalar_event(event: ScalarEvent, scalar_cache: ScalarCache) -> Scala
         return _reject_nul(RubyScalar("symbol", ":" + text))
     if tag in _FLOAT_TAGS:
         return to_float(text)
+    if tag in _BINARY_TAGS:
+        return _decode_binary(text)
     raise TagError
+
+
+def _decode_binary(base64_text: str) -> Scalar:
+    """Decode a ``!binary`` scalar. Ruby 1.9 uses the tag for every string without an encoding, even for plain text."""
+    try:
+        text = b64decode("".join(base64_text.split()), validate=True).decode("utf-8")
+    except ValueError:
+        raise ScalarError("is binary data that JSON cannot represent") from None
+    return MERGE if text == MERGE.text else _reject_nul(text)
 
 
 def _reject_nul(value: Scalar) -> Scalar:

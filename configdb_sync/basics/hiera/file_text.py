@@ -51,7 +51,7 @@ class FileText:
 
     Attributes:
         head: The text before the first key.
-        tail: The document end marker (``...``), if any, and the text after it.
+        tail: The marker that ends the first document (``...`` or ``---``), if any, and the text after it.
         key_column: The indentation of the top-level keys.
     """
 
@@ -294,7 +294,7 @@ class _ChunkScanner:
             collection = self.open_collections.pop()
             if collection.is_flow_style and self.spans:
                 self.spans[-1].end = event.end_mark.index
-        elif event_type is DOCUMENT_END and event.explicit:
+        elif event_type is DOCUMENT_END:
             self.document_end_offset = event.start_mark.index
 
     def _record_key(self, event: Any) -> None:

@@ -50,7 +50,7 @@ def test_error_has_the_line_that_grep_shows(reader: str, path: Path) -> None:
 
 @pytest.mark.parametrize("head", HEADS.values(), ids=HEADS)
 def test_findings_in_node_files_have_the_lines_that_grep_shows(head: str, path: Path) -> None:
-    for text, lines in {"- a\n": {3}, "1: a\n'1': b\n": {3, 4}, "a: 1\n~: b\n": {4}, "a: 1\n--- b\n": {4}}.items():
+    for text, lines in {"- a\n": {3}, "1: a\n'1': b\n": {3, 4}, "a: 1\n~: b\n": {4}}.items():
         assert find_reported_lines(READERS["node file"], path, head + text) == lines, text
     [warning] = HieraReader().read(f'{head}a: "x\u2028 y"\na: 2\n'.encode()).warnings
     assert re.findall(r"\d+", warning) == ["3", "4"]

@@ -26,8 +26,6 @@ end
 
 def parse_yaml(text)
   text = Base64.decode64(text).force_encoding("UTF-8").delete_prefix("\uFEFF")
-  # Psych.load would silently ignore every document after the first.
-  return { "error" => "several documents" } if Psych.parse_stream(text).children.size > 1
   value = Psych.respond_to?(:unsafe_load) ? Psych.unsafe_load(text) : Psych.load(text)
   { "ok" => encode(value) }
 rescue SystemStackError

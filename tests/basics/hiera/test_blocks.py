@@ -10,7 +10,6 @@ import pytest
 
 from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.basics.hiera import block_parser, builder
-from configdb_sync.basics.hiera.block_parser import format_duplicate_warnings
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.splitter import DocumentSplitter, split_body
 from configdb_sync.errors import DocumentError
@@ -37,7 +36,7 @@ def _summarize_single_pass(raw: bytes) -> _ParseSummary:
         {"key": entry.key, "value": entry.value, "marks": entry.marks, "digest": entry.digest}
         for entry in block.entries
     ]
-    return _ParseSummary(entries, sorted(format_duplicate_warnings(block.duplicates)))
+    return _ParseSummary(entries, sorted(block.format_warnings()))
 
 
 def _summarize_document(document: HieraDocument | DocumentError) -> _ParseSummary:

@@ -18,7 +18,7 @@ from tests.support import fixtures
 
 # Errors for documents that Ruby accepts but that exceed our documented limits.
 _LIMIT_ERRORS = (
-    "second YAML document",
+    "expected <document start>",  # Ruby silently drops everything from a line with too little indentation.
     "this tag ",
     "outside the years",
     "does not exist in its month",
@@ -51,6 +51,28 @@ def _assert_parsed_like_ruby(ruby: RubyOracle, texts: list[str]) -> int:
         assert document.to_json_bytes() == dumps(document.values).encode()
         assert document.digest == hash_document(document.values)
     return mapping_count
+
+
+UNUSUAL_FILES = [
+    *(f"---\na: 1\n{end}" for end in ("---", "--- \n", "---\n# x\n...\n", "--- {}\n", "---\na: 2\n", "---\n[: *x\n")),
+    *("a: 1\n...\nb: 2\n", "a: |+\n  x\n\n---\n", "a:\r\n---\r\n", "  a: \u263a\n---\n", "{a: 1}\n---\n"),
+    "a: !binary |-\n  aGVs\n  bG8=\nb: !binary |\n  MTI=\n",
+    'a: !!binary "aGk="\n!binary "Yg==":\n  !binary "Yw==": !binary ""\n',
+    'a:\n- !binary |-\n  OnN5bQ==\n? !binary |-\n  Yg==\n: 1\n!binary "PDw=": {c: 1}\n',
+]
+"""Files with further documents, and with strings as Ruby 1.9 dumps them."""
+
+
+def test_unusual_files_are_read_and_edited_like_ruby_reads_them(ruby: RubyOracle) -> None:
+    assert _assert_parsed_like_ruby(ruby, UNUSUAL_FILES) == len(UNUSUAL_FILES)
+    reader = HieraReader()
+    for text in UNUSUAL_FILES:
+        document = reader.read(text.encode())
+        for target in ({**document.values, "a": "new"}, {**document.values, "added": 1}):
+            rewrite = rewrite_document(document, target)
+            assert ruby.read_one(rewrite.raw) == encode_ruby_value(target), text
+            restored = rewrite_document(reader.read(rewrite.raw), document.values, rewrite.original_texts)
+            assert restored.raw == document.raw
 
 
 def _is_mapping(ruby_result: Any) -> bool:

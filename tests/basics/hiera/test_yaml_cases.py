@@ -70,7 +70,6 @@ def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
         ("!ruby/object:OpenStruct", "{x: 1}"),
         ("!ruby/hash:Mash", "{x: 1}"),
         ("!foo", "bar"),
-        ("tag:yaml.org,2002:binary", "aGVsbG8="),
         ("tag:yaml.org,2002:set", "{a, b}"),
         ("tag:yaml.org,2002:omap", "[a: 1]"),
         ("tag:yaml.org,2002:python/tuple", "[1]"),
@@ -190,10 +189,18 @@ def test_y17_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
     assert rewrite_document(HieraReader().read(rewrite.raw), {}, rewrite.original_texts).raw == text.encode()
 
 
-def test_y17_multiple_documents_are_rejected() -> None:
-    error = read_expecting_error("a: 1\n---\nb: 2\n")
-    assert error.line == 2
-    assert "second YAML document" in error.message
+@pytest.mark.parametrize(("rest", "line"), [("--- # x\n\n...\n", None), ("---\n# x\nb: 2\n", 4), ("--- {b: 2}", 2)])
+def test_y17_later_documents_are_ignored_and_kept(rest: str, line: int | None) -> None:
+    document = HieraReader().read(f"a: 1\n{rest}".encode())
+    assert document.values == {"a": 1}
+    assert [f"line {line} " in warning for warning in document.warnings] == ([True] if line else [])
+    assert rewrite_document(document, {"a": 2, "c": 3}).raw.decode() == f"a: 2\nc: 3\n{rest}"
+
+
+def test_binary_scalar_must_be_text() -> None:
+    assert read_values("a: !binary 4pi6") == {"a": "\u263a"}
+    for text in ("/w==", "AA==", "a", "\u263a"):
+        assert read_expecting_error(f"a: !binary {text}").line == 1
 
 
 @pytest.mark.parametrize(
@@ -244,7 +251,7 @@ def test_y20_errors_do_not_reveal_values() -> None:
         f"password: {secret}\n b: {secret}\n",
         f"a: &x {secret}\nb: *{secret}\n",
         f'a: "{secret}\\0"\n',
-        f"a: {secret}\n---\n{secret}\n",
+        f"a: !binary {secret}\n",
         f"a: |\n   {secret}\n  {secret}\n",
         f"a: {secret}: b\n",
     ):

@@ -136,3 +136,14 @@ def test_command_for_many_nodes_stays_on_one_line() -> None:
 
 def test_plan_with_a_new_edit_exceeds_the_confirmed_one() -> None:
     assert RolloutPlan(1, edits={"3": (EDIT,)}).exceeds(RolloutPlan(1, edits={"2": (EDIT,)}))
+
+
+@pytest.mark.slow
+def test_unusual_files_that_ruby_reads_do_not_stop_a_rollout(fuel: FuelCloud) -> None:
+    """U11."""
+    for name, text in {"plugins/ended": "---\na: 1\n---\n", "plugins/dumped": "b: !binary |-\n  aGk=\n"}.items():
+        fuel.cloud.write(2, name, {})
+        fuel.cloud.path(2, name).write_text(text)
+    fuel.env.overrides.set("workers", 8, node=2)
+    assert fuel.deploy().deployed_ids == ("2",)
+    assert fuel.cloud.read_effective(2, "plugins/dumped") == {"b": "hi"}
