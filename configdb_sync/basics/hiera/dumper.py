@@ -67,6 +67,21 @@ def dump_item(value: Value, style: YamlStyle, column: int, quote: str = '"') -> 
     return style.newline.join(" " * column + line for line in lines)
 
 
+def dump_flow(value: Value) -> str:
+    """Return a value's YAML text on one line, in flow style."""
+    if isinstance(value, dict):
+        keys = (dump_flow(key) if isinstance(key, RubyScalar) else _dump_key(key) for key in value)
+        entries = (f"{key}: {dump_flow(child)}" for key, child in zip(keys, value.values(), strict=True))
+        return "{" + ", ".join(entries) + "}"
+    if isinstance(value, list):
+        return "[" + ", ".join(map(dump_flow, value)) + "]"
+    if isinstance(value, RubyScalar) and ":" in value.text:
+        # In flow style, the nodes' libyaml rejects an unquoted colon. The tag makes Ruby resolve the text as if plain.
+        is_symbol = value.kind == "symbol"
+        return f"!ruby/symbol {_quote(value.text[1:])}" if is_symbol else f"!!timestamp {_quote(value.text)}"
+    return dump_scalar(value)
+
+
 def dump_leaf(value: Value, quote: str = '"') -> str:
     """Return the YAML text of a scalar or an empty collection.
 

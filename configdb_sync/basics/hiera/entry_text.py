@@ -13,15 +13,23 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from difflib import SequenceMatcher
-from itertools import islice, zip_longest
+from itertools import count, islice, zip_longest
 from operator import eq
 from typing import Any
 
 from yaml.error import YAMLError
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, dumps_canonical, is_json_equal
-from configdb_sync.basics.hiera.builder import Value
-from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block, dump_item, dump_leaf, dump_literal, dump_nested
+from configdb_sync.basics.hiera.builder import Value, parse_yaml
+from configdb_sync.basics.hiera.dumper import (
+    YamlStyle,
+    dump_block,
+    dump_flow,
+    dump_item,
+    dump_leaf,
+    dump_literal,
+    dump_nested,
+)
 from configdb_sync.basics.hiera.events import (
     ALIAS,
     MAPPING,
@@ -210,8 +218,10 @@ def restore_entry(text: str, saved_text: str, values: Sequence[Json], style: Yam
     except UnsupportedLayoutError:
         return text
     if layout.has_children(MAPPING) and saved.has_children(MAPPING) and all(isinstance(each, dict) for each in values):
+        if saved.event.anchor and not layout.event.anchor:
+            layout = replace(layout, head=saved.head)  # The anchor was moved to an alias.
         return layout.render(_restore_keys(layout.children, saved.children, values, style))
-    # An alias to an overridden value was expanded, although its own value did not change.
+    # An alias to an overridden value was written out, although its own value did not change.
     was_replaced = not is_json_equal(current_value, base_value) or _count_aliases(saved_text) > _count_aliases(text)
     return saved_text if was_replaced and is_json_equal(saved_value, base_value) else text
 
@@ -252,22 +262,53 @@ def _count_aliases(text: str) -> int:
     return sum(type(event) is ALIAS for event in iter_events(text))
 
 
-def clear_undefined_aliases(text: str) -> str:
-    """Replace each alias that has lost its anchor with ``{}``, so that a file can be parsed and edited again.
+def move_changed_anchors(old_text: str, new_text: str) -> str:
+    """Return ``new_text`` with each edited or removed anchor moved to its first alias, so aliases keep their values.
 
-    Text with a syntax error is returned unchanged. ``text`` must not start with a byte order mark.
+    The old value is written on the line of that alias. The other aliases do not change, however many there are (U45):
+
+    >>> print(move_changed_anchors("a: &x [1]\\nb: *x\\nc: *x", "a: &x [2]\\nb: *x\\nc: *x"))
+    a: [2]
+    b: &x [1]
+    c: *x
+
+    ``old_text`` must be valid, and neither text may start with a byte order mark. A ``new_text`` with a syntax error is
+    returned unchanged.
     """
-    anchors, parts, offset = set(), [], 0
+    old_anchors = parse_yaml(old_text, ScalarCache()).anchors
+    old_definitions = {definition for _, definition in _list_anchors_and_aliases(old_text)}
     try:
-        for event in iter_events(text):
-            if type(event) is not ALIAS:
-                anchors.add(getattr(event, "anchor", None))
-            elif event.anchor not in anchors:
-                parts.append(text[offset : event.start_mark.index])
-                offset = event.end_mark.index
+        events = _list_anchors_and_aliases(new_text)
     except YAMLError:
-        return text
-    return "{}".join([*parts, text[offset:]])
+        return new_text
+    intact_names, edited_offsets, replacements = set(), {}, []
+    for event, definition in events:
+        name, start = event.anchor, event.start_mark.index
+        if type(event) is not ALIAS and definition in old_definitions:
+            intact_names.add(name)
+        elif type(event) is not ALIAS:
+            intact_names.discard(name)
+            edited_offsets[name] = new_text.index(f"&{name}", start)
+        elif name not in intact_names and name in old_anchors:
+            intact_names.add(name)
+            replacements.append((start, event.end_mark.index, f"&{name} {dump_flow(old_anchors[name].value)}"))
+            if offset := edited_offsets.pop(name, None):
+                # PyYAML rejects a file that defines an anchor twice.
+                has_space = new_text[offset - 1] == " "
+                replacements.append((offset - has_space, offset + len(f"&{name}"), ""))
+    for start, end, replacement in sorted(replacements, reverse=True):
+        new_text = new_text[:start] + replacement + new_text[end:]
+    return new_text
+
+
+def _list_anchors_and_aliases(text: str) -> list[tuple[Any, str]]:
+    """Return the first event and the text of each alias, and of each value that has an anchor."""
+    events = list(iter_events(text))
+    return [
+        (event, text[event.start_mark.index : _skip_node(event, map(events.__getitem__, count(index + 1)))])
+        for index, event in enumerate(events)
+        if getattr(event, "anchor", None)
+    ]
 
 
 def _split_entry(text: str, style: YamlStyle) -> _Layout:

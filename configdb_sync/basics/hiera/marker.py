@@ -7,9 +7,9 @@ The marker has two purposes:
 * It lists the overridden keys, without their values, so that the overrides can be identified even if the sync records
   are lost.
 
-The list is JSON in hexadecimal, so that a script that searches the file for a key does not find the marker (U45). Unlike
-base64, this encoding cannot spell a name by chance, because ASCII text never yields two letters in a row. Releases up to
-0.1.4 wrote plain JSON, which is still read.
+The list is JSON in hexadecimal, so that a script that searches the file for a key does not find the marker (U45).
+Unlike base64, this encoding cannot spell a name by chance, because ASCII text never yields two letters in a row.
+Releases up to 0.1.4 wrote plain JSON, which is still read.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 The *original* is the file as it was written on the node, without overrides. The *target* is the desired data.
 
 A rewrite edits the lines of the values that change (see ``entry_text``), and appends new keys. The new content is then
-parsed and compared with the target, including its types. A value that changed as a side effect, such as an alias to an
-edited value, is corrected by another edit.
+parsed and compared with the target, including its types. Aliases to an edited value keep the old value, because the
+anchor moves to the first of them. Any other value that changed as a side effect is corrected by another edit.
 
 The rewrite saves the original text of each affected top-level key, so that the next rewrite can reconstruct the
 original. If someone else has changed a key's text in the meantime, only the overridden values are taken from the saved
@@ -30,10 +30,10 @@ from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.dumper import YamlStyle, check_serializable, dump_block
-from configdb_sync.basics.hiera.entry_text import clear_undefined_aliases, edit_entry, restore_entry
+from configdb_sync.basics.hiera.entry_text import edit_entry, move_changed_anchors, restore_entry
 from configdb_sync.basics.hiera.errors import build_document_error
 from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
-from configdb_sync.basics.hiera.splitter import BOM
+from configdb_sync.basics.hiera.splitter import BOM, decode
 from configdb_sync.basics.hiera.type_marks import restore_key_type, restore_types, to_json
 from configdb_sync.errors import DocumentError
 
@@ -347,7 +347,7 @@ def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, original_fi
     for should_edit in [True] * _MAX_EDIT_PASSES + [False]:
         new_file = _write_keys(renderer, keys, document, file_text, should_edit=should_edit)
         # In YAML, new lines can change the meaning of other lines, so parse the result to verify it.
-        new_document = _parse_edited_file(reader, new_file.render()) if new_file.sections else None
+        new_document = _parse_edited_file(renderer, document, new_file.render()) if new_file.sections else None
         if new_document is None or (parsed_file := reader.parse_file_text(new_document.raw)) is None:
             continue
         document, file_text = new_document, parsed_file
@@ -375,10 +375,14 @@ def _write_keys(
     return file_text
 
 
-def _parse_edited_file(reader: HieraReader, text: str) -> HieraDocument | None:
-    """Parse a file in which anchors may have been removed. Their aliases get a placeholder for the next pass."""
+def _parse_edited_file(renderer: _KeyRenderer, previous: HieraDocument, text: str) -> HieraDocument | None:
+    """Parse the edited text of ``previous``. If the edit has affected aliases, give them their values back first."""
+    document = _parse_or_none(renderer.reader, text)
+    if document is not None and not renderer.list_differing_keys(document):
+        return document
     bom = BOM if text.startswith(BOM) else ""
-    return _parse_or_none(reader, text) or _parse_or_none(reader, bom + clear_undefined_aliases(text.removeprefix(bom)))
+    repaired_text = bom + move_changed_anchors(decode(previous.raw), text.removeprefix(bom))
+    return _parse_or_none(renderer.reader, repaired_text) or document
 
 
 def _build_rewrite(raw: bytes, file_text: FileText, original_file: FileText) -> Rewrite:

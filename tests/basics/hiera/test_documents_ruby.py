@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import random
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
 from configdb_sync.basics.common.jsonvalues import dumps, hash_document, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.writer import render_new_file, rewrite_document
+from configdb_sync.core.inventory.keys import replace_value
 from configdb_sync.errors import DocumentError
 from tests.basics.hiera.ruby_oracle import RubyOracle, encode_document, encode_ruby_value, read_or_error
 from tests.basics.hiera.yaml_generation import generate_json_document, generate_yaml_document
@@ -207,6 +208,25 @@ def test_sample_of_real_keys_can_be_rewritten_and_reverted(ruby: RubyOracle) -> 
         )
         > 30
     )
+
+
+@pytest.mark.needs("real-data")
+@pytest.mark.parametrize("node", ["fuel-9.2/node-7", "newton/node-1", "ocata/node-4"])
+def test_change_of_an_anchored_value_adds_no_line_to_globals(ruby: RubyOracle, node: str) -> None:
+    """U45: Fuel's ``globals`` task writes each shared value once, and refers to it with up to eleven aliases."""
+    reader = HieraReader()
+    document = reader.read((fixtures.require_data() / "recorded" / node / "etc/hiera/globals.yaml").read_bytes())
+    controller = next(iter(cast("dict[str, Any]", document.values["aodh_nodes"])))
+    for key in (("default_log_levels", "amqp"), ("aodh_nodes", controller, "fqdn")):
+        target: Any = replace_value(dict(document.values), key, "new")
+        rewrite = rewrite_document(document, target)
+        line_pairs = zip(document.raw.splitlines(), rewrite.raw.splitlines(), strict=True)
+        # The value's line changes, and two lines for each anchor above it.
+        assert sum(old != new for old, new in line_pairs) == 1 + 2 * len(key[:-1])
+        rewritten = reader.read(rewrite.raw)
+        assert rewritten.values == target
+        assert ruby.read_one(rewrite.raw) == encode_document(rewritten)
+        assert rewrite_document(rewritten, document.values, rewrite.original_texts).raw == document.raw
 
 
 @pytest.mark.long

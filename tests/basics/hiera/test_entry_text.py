@@ -54,8 +54,16 @@ EDITS = {
     "explicit key": ("a:\n  ? b\n  : 1\nc: no", "a:\n  b: 2\nc: no"),
     "duplicate key": ("a: no\nb: no\na: off", "a: no\nb: no\na: 1"),
     "alias": ("a: &x\n- no\nb: *x\nc: *x", "a: &x\n- no\nb: 1\nc: *x"),
-    "anchor": ("a: &x\n  \n  k: 1\n  l: no\nb: *x", "a: &x\n  \n  k: 2\n  l: no\nb:\n  k: 1\n  l: false"),
-    "removed anchor": ("a: &x 1\nb:\n- *x\n- no", "b:\n- 1\n- no"),
+    "anchor": ("a: &x\n  \n  k: 1\n  l: no\nb: *x", "a:\n  \n  k: 2\n  l: no\nb: &x {k: 1, l: false}"),
+    "many aliases": ("a: &x 1\nb: *x\nc: [*x]\nd: *x", "a: 2\nb: 3\nc: [&x 1]\nd: *x"),
+    "nested anchors": (
+        "a: &x\n  k: &y\n  - 1\nb: *x\nc: *y\nd: *x\ne: *y",
+        "a:\n  k:\n  - 2\nb: &x {k: [1]}\nc: &y [1]\nd: *x\ne: *y",
+    ),
+    "anchor without an alias": ("a: &x 1\nb: &y 1\nc: *y", "a: &x 2\nb: 2\nc: &y 1"),
+    "anchored symbol": ("a: &x\n  :k: :undef\nb: *x", 'a: 1\nb: &x {!ruby/symbol "k": !ruby/symbol "undef"}'),
+    "removed anchor": ("a: &x 1\nb:\n- *x\n- no", "b:\n- &x 1\n- no"),
+    "anchored time": ("a: &x 2016-01-31T10:00:00Z\nb: *x", 'a: 1\nb: &x !!timestamp "2016-01-31T10:00:00Z"'),
     "merged key": ("a: &x {k: 1}\nb:\n  <<: *x\n  l: no", "a: &x {k: 1}\nb:\n  <<: *x\n  l: no\n  k: 2"),
 }
 """The text of some nested keys before and after a rewrite."""
@@ -119,9 +127,24 @@ def test_lines_that_another_program_adds_or_removes_stay_so() -> None:
 
 def test_alias_in_another_block_is_restored_after_an_edit() -> None:
     original = b"a:\n  b: &x\n    c: no\n  d: old\ne:\n  f: *x\n  g: old\n"
-    rewrite = rewrite_to(original, b"a:\n  b: &x\n    c: 1\n  d: old\ne:\n  f:\n    c: false\n  g: old\n")
+    rewrite = rewrite_to(original, b"a:\n  b:\n    c: 1\n  d: old\ne:\n  f: &x {c: false}\n  g: old\n")
     base = original.replace(b"old", b"'new'")
     rewrite_to(rewrite.raw.replace(b"old", b"'new'"), base, rewrite, base)
+
+
+def test_anchor_returns_to_a_block_that_was_edited() -> None:
+    original = b"a: &x\n  b: no\n  c: 1\nd: *x\ne: *x\n"
+    rewrite = rewrite_to(original, b"a:\n  b: 1\n  c: 1\nd: &x {b: false, c: 1}\ne: *x\n")
+    base = original.replace(b"c: 1", b"c: 1 # why")
+    rewrite_to(rewrite.raw.replace(b"c: 1\n", b"c: 1 # why\n"), base, rewrite, base)
+
+
+def test_aliases_that_0_1_4_expanded_return() -> None:
+    texts = {"a": ("a: &x\n- 1", "a: &x\n- 2"), "b": ("b: *x", "b:\n- 1"), "c": ("c: *x", "c:\n- 1")}
+    original, written = ("\n".join(versions).encode() for versions in zip(*texts.values(), strict=True))
+    previous = Rewrite(written, {key: OriginalText.from_replacement(*pair) for key, pair in texts.items()})
+    rewrite_to(written, original, previous, original)
+    rewrite_to(written, b"a:\n- 3\nb: &x [1]\nc: *x", previous, original)
 
 
 def test_block_that_0_1_3_reformatted_gets_its_formatting_back() -> None:

@@ -164,18 +164,14 @@ def test_indentation_follows_the_file() -> None:
     assert rewrite_and_check(raw, {"a": {"b": [2]}}).raw == b"--- \n  a: \n    b:\n      - 2\n  c: \n    - x\n"
 
 
-def test_aliases_to_a_changed_key_are_expanded() -> None:
-    raw = b"a: &x\n  k: 1\nb:\n  <<: *x\n  l: 2\nc: &y [*x]\nd: *y\ne: &x 5\nf: *x\n"
+def test_aliases_to_a_changed_key_keep_their_value() -> None:
+    raw = b"a: &x\n  k: 1\nb:\n  <<: *x\n  l: 2\nc: &y [*x]\nd: *y\ne: &z 5\nf: *z\n"
     rewrite = rewrite_and_check(raw, {"a": 7})
-    assert rewrite.raw == (b"a: &x 7\nb:\n  k: 1\n  l: 2\nc: &y\n- k: 1\nd:\n- k: 1\ne: &x 5\nf: *x\n")
-    assert get_original_texts(rewrite) == {
-        "a": "a: &x\n  k: 1",
-        "b": "b:\n  <<: *x\n  l: 2",
-        "c": "c: &y [*x]",
-        "d": "d: *y",
-    }
+    assert rewrite.raw == b"a: 7\nb:\n  <<: &x {k: 1}\n  l: 2\nc: &y [*x]\nd: *y\ne: &z 5\nf: *z\n"
+    assert get_original_texts(rewrite) == {"a": "a: &x\n  k: 1", "b": "b:\n  <<: *x\n  l: 2"}
+    assert rewrite_and_check(raw.replace(b"z", b"x"), {"a": 7}).raw.endswith(b"e: &x 5\nf: *x\n")
     assert rewrite_and_check(raw, {"e": 6}).original_texts.keys() == {"e", "f"}
-    assert rewrite_and_check(raw, {"f": 6}).raw == raw.replace(b"f: *x", b"f: 6")
+    assert rewrite_and_check(raw, {"f": 6}).raw == raw.replace(b"f: *z", b"f: 6")
 
 
 @pytest.mark.parametrize(
