@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.marker import replace_marker
+from tests.basics.hiera.conftest import ruby
+from tests.basics.hiera.ruby_oracle import RubyOracle, encode_ruby_value
+from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master
 from tests.support import fixtures
 from tests.support.command_line import CommandLine
+
+__all__ = ["ruby"]
 
 
 def read_without_marker(path: Path) -> str:
@@ -73,3 +80,53 @@ def test_plugin_can_edit_the_overridden_block_of_a_recorded_node(
         assert path.read_text() == edited
     run("override", "unset", "network_scheme.version", "--sync")
     assert path.read_text() == original.replace(old_line, new_line)
+
+
+def override_missing_file(master: Master, data_source: str, *, is_raw: bool = False) -> Path:
+    """Override ``mtu`` in a file that only node 2 has so far, and return the path of that file on node 1."""
+    master.add_node("2")
+    master.get_path(data_source, "2").parent.mkdir(exist_ok=True)
+    master.get_path(data_source, "2").write_text("mtu: 1500\n")
+    master.sync()
+    if is_raw:
+        master.set_overrides(data_source, {"mtu": 9000})
+    else:
+        master.set_rules(replace(build_rule("mtu", 9000), data_source=data_source))
+    return master.get_path(data_source)
+
+
+@pytest.mark.parametrize(
+    ("data_source", "is_raw"), [("plugins/sdn", False), ("plugins/sdn", True), ("override/plugins", False)]
+)
+def test_plugin_creates_its_own_file(master: Master, ruby: RubyOracle, data_source: str, is_raw: bool) -> None:
+    path = override_missing_file(master, data_source, is_raw=is_raw)
+    for stage in (Stage.PRE, Stage.MAIN):
+        report = master.sync(stage=stage, nodes=("1",))
+        assert (report.problems, path.exists()) == ((), False)
+    assert report.nodes[0].pending_keys == {(("mtu",), data_source)}
+
+    # This is what `file_line` does with the indented lines of a plugin's manifest.
+    path.parent.mkdir(exist_ok=True)
+    with path.open("a") as file:
+        file.write("  mtu: 1500\n  provider: ovs\n")
+    assert master.sync(stage=Stage.POST).problems == ()
+    assert ruby.read_one(path.read_bytes()) == encode_ruby_value({"mtu": 9000, "provider": "ovs"})
+
+
+@pytest.mark.parametrize(
+    ("stage", "status", "is_created"),
+    [
+        (None, "ready", True),
+        (Stage.POST, "deploying", True),
+        (Stage.POST, "error", False),
+        *((None, status, False) for status in ("provisioned", "deploying", "stopped")),
+    ],
+)
+def test_file_of_a_plugin_is_created_only_after_a_complete_deployment(
+    master: Master, stage: Stage | None, status: str, is_created: bool
+) -> None:
+    path = override_missing_file(master, "plugins/sdn")
+    master.use_nailgun(status)
+    [node] = master.sync(stage=stage, nodes=("1",)).nodes
+    assert (node.problems, path.exists()) == ((), is_created)
+    assert any("may still create" in note for note in node.plan.notes) != is_created

@@ -8,10 +8,12 @@ from dataclasses import replace
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.optional_steps import Step
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.layers import is_plugin_file
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.sync.attribute.base_values import NodeValues
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
 from configdb_sync.core.sync.decide.decision import Decision, decide_document
 from configdb_sync.core.sync.decide.unsafe_changes import check_safety
@@ -19,6 +21,7 @@ from configdb_sync.core.sync.diff import DiffMemo, LeafChange, add_provenance, d
 from configdb_sync.core.sync.plan import Digests, DocumentChange, FileAction
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY
 
 
 def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Rendering | None) -> Decision:
@@ -35,6 +38,12 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
     if not node.supports_writes:
         # This source has no writable files, so upload the values without applying any overrides.
         return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
+    if decision.file_action is FileAction.CREATE and not node_values.values and _may_plugin_create_file(node, source):
+        node.plan.notes.append(
+            f"{source.path}: a plugin's task may still create the file, so its overrides are written only after the"
+            " node has been deployed"
+        )
+        return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
     node.guard.check(source.path, decision.file_action, node_values.values, decision.target)
     if broken_file := node.broken_files.get(source.path):
         # The decision was based on the version in ConfigDB, but the write and the plan must refer to the broken file.
@@ -42,6 +51,21 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
         node_values = replace(node_values, source=replace(source, file=broken_file))
         return replace(decision, node_values=node_values, file_action=action)
     return decision
+
+
+def _may_plugin_create_file(node: OpenNode, source: SourceDocument) -> bool:
+    """Return whether a missing file belongs to a plugin whose tasks may not have run on the node yet.
+
+    Such a task expects the file to be missing. It may skip an existing file, or append lines that no longer fit.
+    """
+    stage, node_list = node.options.stage, node.context.run.node_list
+    if not is_plugin_file(source.data_source):
+        return False
+    if stage in {Stage.PRE, Stage.MAIN}:
+        return True
+    # Nailgun still reports the nodes as deploying in the `post` stage, although all of their tasks have run.
+    finished_statuses = {READY, DEPLOYING} if stage is Stage.POST else {READY}
+    return node_list is not None and node_list.statuses.get(node.id, READY) not in finished_statuses
 
 
 def predict_overrides(remote: RemoteNode, rendering: Rendering | None, data_source: str) -> Document:
