@@ -31,7 +31,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
     "Run": {
         "tenant": ("ID", "Tenant that owns new environments."),
         "levels": ("NAME=TEMPLATE,...", "Hierarchy levels, outermost first."),
-        "data_sources": ("LIST", "Data sources to add to the default list. Use -NAME to remove a data source."),
+        "data_sources": ("LIST", "Data sources to add to the defaults, or -NAME to remove one. A sync remembers them."),
         "writable": ("LIST", "Files and directories on the nodes that a sync may write to."),
         "parallel": ("N", "Number of nodes to process in parallel."),
         "unsafe_share": ("SHARE", "Fraction (0 to 1) of a document's keys that a sync may remove without approval."),

@@ -11,6 +11,7 @@ from pathlib import Path
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.hiera.data_source_config import combine_entries
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.basics.hiera.layers import LayerBuilder, PuppetCaller
@@ -55,7 +56,7 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
             selection,
             nodes,
             session.masker,
-            LayerBuilder(session.settings.data_sources or inventory.data_sources),
+            LayerBuilder(combine_entries(inventory.data_sources, session.settings.data_sources)),
             session.reader_threads,
             notes,
             f"ConfigDB differs from {files}; see `configdb-sync plan --env {environment_id}`" if files else None,

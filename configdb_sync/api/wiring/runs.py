@@ -72,6 +72,7 @@ def build_run_options(
         tenant=settings.tenant,
         levels=settings.levels,
         data_sources=settings.data_sources,
+        remembers_data_sources=settings.is_from_flag("data_sources"),
         parallel=settings.parallel,
         accept=_ACCEPT_BY_NAME[accept],
         node_changes=ChangeHandling(node_changes),

@@ -111,6 +111,30 @@ def apply_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -
     return tuple(sources_by_name.values())
 
 
+def combine_entries(earlier: Sequence[Json], later: Sequence[Json]) -> tuple[Json, ...]:
+    """Join two valid lists of entries, omitting the earlier entries that the later list repeats or redefines.
+
+    >>> combine_entries(["a=x", "b", "-b", "c"], ["a=y", "b", "-c"])
+    ('c', 'a=y', 'b', '-c')
+    """
+    redefined_names = {_get_name(entry) for entry in later if _parse_name_to_remove(entry) is None}
+    return (*(entry for entry in earlier if entry not in later and _get_name(entry) not in redefined_names), *later)
+
+
+def replace_entries(earlier: Sequence[Json], later: Sequence[Json]) -> tuple[Json, ...]:
+    """Return the ``later`` list of entries, in which ``-name`` may also refer to a data source of the earlier list.
+
+    >>> replace_entries(["a", "b"], ["-b", "c"])
+    ('b', '-b', 'c')
+    """
+    removed_names = set(map(_parse_name_to_remove, later))
+    return combine_entries([entry for entry in earlier if _get_name(entry) in removed_names], later)
+
+
+def _get_name(entry: Json) -> str:
+    return _parse_name_to_remove(entry) or _parse_name_and_path(entry)[0]
+
+
 def check_entries(entries: Sequence[Json]) -> None:
     """Validate the entries of a ``data_sources`` setting without applying them.
 

@@ -148,6 +148,10 @@ class Settings:
         """
         return not _CREDENTIAL_VARIABLES.isdisjoint(self.login)
 
+    def is_from_flag(self, name: str) -> bool:
+        """Return whether a setting was given for this command only, as a flag or an argument of ``Workspace``."""
+        return self.origins.get(name) == _format_flag(name)
+
     def get_file(self, name: str) -> Path | None:
         """Return the file path in the setting ``name``, or None if the setting is unset.
 
@@ -289,7 +293,7 @@ def _build_flags_layer(flags: Mapping[str, Any]) -> SettingsLayer:
     for name, value in flags.items():
         # An empty flag usually comes from an unset shell variable.
         if isinstance(value, str) and parsers.is_empty(value):
-            flag = f"--{name.replace('_', '-')}"
+            flag = _format_flag(name)
             raise SettingsError(f"{flag}: the value of {name!r} is empty", hint="pass a value, or omit the flag")
     return SettingsLayer("flags", flags)
 
@@ -320,9 +324,13 @@ def _format_name_hint(name: str, valid_names: Collection[str], prefix: str = "")
     return f"did you mean {suggestions}? {hint}" if suggestions else hint
 
 
+def _format_flag(name: str) -> str:
+    return f"--{name.replace('_', '-')}"
+
+
 def _get_origin_name(layer: SettingsLayer, name: str) -> str:
     """Return the name of the flag, environment variable or file that supplied a setting."""
-    origins = {"flags": f"--{name.replace('_', '-')}", "environment": f"{ENVIRON_PREFIX}{name.upper()}"}
+    origins = {"flags": _format_flag(name), "environment": f"{ENVIRON_PREFIX}{name.upper()}"}
     return origins.get(layer.origin, layer.origin)
 
 

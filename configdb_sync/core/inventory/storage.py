@@ -15,6 +15,7 @@ import msgspec
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, dumps, loads
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, natural_sort_key
+from configdb_sync.basics.hiera.data_source_config import check_entries
 from configdb_sync.basics.hiera.layers import BASE_SOURCES, identify_node
 from configdb_sync.basics.settings.parsers import Levels
 from configdb_sync.configdb.client import changes
@@ -22,9 +23,10 @@ from configdb_sync.configdb.client.addresses import Addresses, KnownFqdns, read_
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import Definition, DocumentAddress, StoredEnvironment
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_name
-from configdb_sync.errors import NodeError, UnsupportedError
+from configdb_sync.errors import NodeError, SettingsError, UnsupportedError
 
 _INDEX_KEY = "inventory"
+_REMEMBERED_KEY = "remembered_data_sources"
 
 
 @dataclass(frozen=True)
@@ -90,6 +92,21 @@ def add_to_index(
     """
     index = _merge_nodes_into_index(_parse_index(bookkeeping), nodes, existing_ids)
     return _replace_index(bookkeeping, replace(index, data_sources=tuple(data_sources)))
+
+
+def remember_data_sources(bookkeeping: Document, entries: Sequence[Json]) -> dict[str, Json]:
+    """Return a copy of the ``bookkeeping`` document that stores the entries of ``--data-sources`` (U7)."""
+    return {**bookkeeping, _REMEMBERED_KEY: list(entries)}
+
+
+def read_remembered_data_sources(bookkeeping: Document) -> list[str]:
+    """Return the entries that ``remember_data_sources`` stored. Invalid entries count as none, and fail no sync."""
+    try:
+        entries = msgspec.convert(bookkeeping.get(_REMEMBERED_KEY, []), list[str])
+        check_entries(entries)
+    except (msgspec.ValidationError, SettingsError):
+        return []
+    return entries
 
 
 def list_indexed_ids(bookkeeping: Document) -> list[str]:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from enum import Enum
 from functools import cached_property
-from typing import Any
 
+from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.hiera.data_source_config import check_entries
+from configdb_sync.basics.hiera.data_source_config import check_entries, combine_entries, replace_entries
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, DEFAULT_PARALLEL, Levels
 from configdb_sync.configdb.client.addresses import Addresses
 
@@ -40,6 +40,7 @@ class RunOptions:
         within: If set, only nodes with these IDs are processed. Unlike ``nodes``, it may list offline or removed nodes.
         levels: The hierarchy as (level name, template) pairs, from the outermost level to the node level.
         data_sources: Entries to add to the default list of data sources (U7).
+        remembers_data_sources: Whether ``data_sources`` was given for this command, so that later syncs must reuse it.
         parallel: The number of nodes to process concurrently.
         unsafe_share: The fraction of a document's keys, from 0 to 1, that may be removed without approval.
         plan_digest: If set, the sync proceeds only if its plan has this digest.
@@ -50,7 +51,8 @@ class RunOptions:
     nodes: tuple[str, ...] = ()
     tenant: str = "admin"
     levels: Levels = DEFAULT_LEVELS
-    data_sources: tuple[str | Mapping[str, Any], ...] = ()
+    data_sources: tuple[Json, ...] = ()
+    remembers_data_sources: bool = False
     parallel: int = DEFAULT_PARALLEL
     accept: Accept = Accept.NEITHER
     node_changes: ChangeHandling = ChangeHandling.UPLOAD
@@ -63,6 +65,11 @@ class RunOptions:
         """Raise ``SettingsError`` if an option is invalid. Checking early avoids repeating the error for each node."""
         check_entries(self.data_sources)
         self.addresses.validate()
+
+    def with_remembered_data_sources(self, remembered: Sequence[str]) -> RunOptions:
+        """Return the options with the entries that an earlier sync was given, unless this sync has its own (U7)."""
+        merge = replace_entries if self.remembers_data_sources else combine_entries
+        return replace(self, data_sources=merge(remembered, self.data_sources))
 
     @property
     def is_narrowed(self) -> bool:

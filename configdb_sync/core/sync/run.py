@@ -17,7 +17,12 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
-from configdb_sync.core.inventory.storage import find_missing_ids, list_indexed_ids, load_inventory
+from configdb_sync.core.inventory.storage import (
+    find_missing_ids,
+    list_indexed_ids,
+    load_inventory,
+    read_remembered_data_sources,
+)
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
@@ -271,7 +276,7 @@ class Run(RunInputs):
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         plugin_blocks = {name for plan in plans for name in plan.plugin_blocks}
         try:
-            context.remote.index_nodes(nodes, self.options.data_sources, existing_ids, plugin_blocks)
+            context.remote.index_nodes(nodes, context.run.options, existing_ids, plugin_blocks)
         except ConfigDBError as error:
             progress.stop(error)
 
@@ -291,8 +296,9 @@ class Run(RunInputs):
         node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         self.listener.on_start(len(node_ids))
         records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
+        options = options.with_remembered_data_sources(read_remembered_data_sources(remote.root_bookkeeping))
         context = RunContext(
-            run=self,
+            run=replace(self, options=options),
             remote=remote,
             records=records,
             rules=RunRules(remote.overrides, self.masker, remote.root_bookkeeping, self.clock.now()),

@@ -61,6 +61,7 @@ def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
     cloud = empty_cloud
     override_site(cloud)
     declare(cloud)
+    cloud.env.sync()  # This replaces the remembered entries.
     for command in ("override unset banner --all --sync", "plan", "watch", "sync --stage pre", "sync --stage main"):
         result = cloud.cli(*command.split())
         assert "add 'site' to the data_sources setting" in result.out, command
@@ -80,3 +81,29 @@ def test_copy_that_hiera_does_not_read_is_ignored(empty_cloud: Cloud) -> None:
     cloud.sync()
     set_hierarchy(cloud, "site", "copy", "astute")
     assert [problem.file for problem in cloud.env.sync().problems] == ["copy.yaml"]
+
+
+@pytest.mark.parametrize("configured", [[], ["other"], ["site=site"]], ids=str)
+def test_option_is_remembered_until_the_data_source_is_removed(empty_cloud: Cloud, configured: list[str]) -> None:
+    cloud = empty_cloud
+    cloud.add_node(1)
+    cloud.write(1, "site", {"banner": "old"})
+    set_hierarchy(cloud, "site", "astute")
+    cloud.settings["data_sources"] = configured
+
+    def run(command: str) -> str:
+        result = cloud.cli(*command.split())
+        assert result.code == 0, (command, result.out, result.err)
+        return result.out
+
+    run(f"sync --from {cloud.root} --data-sources site")
+    for command in ("override set banner=new --all --sync", "sync --stage main", "watch", "plan --exit-code"):
+        run(command)
+        assert (cloud.read(1, "site"), cloud.read(1, "override/node")) == ({"banner": "new"}, {}), command
+    assert "new" in run("lookup banner --node 1")
+    run("override unset banner --all --sync")
+    assert cloud.read(1, "site") == {"banner": "old"}
+
+    cloud.settings["data_sources"] = []
+    for command in ("sync --data-sources=-site", "sync --data-sources=-site", "sync"):
+        assert "not a data source" in run(f"{command} --verbose"), command

@@ -34,7 +34,7 @@ from configdb_sync.configdb.client.model import (
     StoredEnvironment,
 )
 from configdb_sync.core.inventory.nodes import Node, get_innermost_value
-from configdb_sync.core.inventory.storage import add_to_index
+from configdb_sync.core.inventory.storage import add_to_index, remember_data_sources
 from configdb_sync.core.overrides.plugin_secrets import add_plugin_blocks
 from configdb_sync.core.overrides.secrets import add_secret_fields, read_secret_fields
 from configdb_sync.core.overrides.storage import OverrideStorage
@@ -238,18 +238,21 @@ class RemoteEnvironment:
     def index_nodes(
         self,
         nodes: Collection[Node],
-        data_sources: Sequence[Json],
+        options: RunOptions,
         existing_ids: Collection[str] | None,
         plugin_blocks: Collection[str] = (),
     ) -> None:
         """Add or update nodes in the node index that ConfigDB stores for the environment, and list their plugins.
 
-        Nothing is written if both are already up to date. See ``add_to_index`` and ``add_plugin_blocks`` for the
-        arguments.
+        The data sources in ``options`` are stored too. Nothing is written if all of this is already up to date. See
+        ``add_to_index`` and ``add_plugin_blocks`` for the other arguments.
         """
 
         def update(bookkeeping: Document) -> dict[str, Json]:
-            return add_plugin_blocks(add_to_index(bookkeeping, nodes, data_sources, existing_ids), plugin_blocks)
+            if options.remembers_data_sources:
+                bookkeeping = remember_data_sources(bookkeeping, options.data_sources)
+            bookkeeping = add_to_index(bookkeeping, nodes, options.data_sources, existing_ids)
+            return add_plugin_blocks(bookkeeping, plugin_blocks)
 
         if (
             self._bookkeeping_id is not None

@@ -10,13 +10,13 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
-from typing import Any
 
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import (
     EMPTY_DIGEST,
     DamagedValueError,
+    Json,
     Serializable,
     compress_json,
     decompress_json,
@@ -82,7 +82,7 @@ def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
 def compute_files_digest(
     snapshot: NodeSnapshot,
     levels: Sequence[tuple[str, str]],
-    data_sources: Sequence[str | Mapping[str, Any]],
+    data_sources: Sequence[Json],
     nailgun_entry: str,
     records_digest: str,
 ) -> str | None:
@@ -96,7 +96,7 @@ def compute_files_digest(
         __version__,
         nailgun_entry,
         [list(level) for level in levels],
-        [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
+        list(data_sources),
     ]
     digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
     inputs: list[Serializable] = [settings, records_digest, digest_and_target_by_path, sorted(snapshot.option_types)]
