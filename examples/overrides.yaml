@@ -11,6 +11,6 @@ overrides:
 - key: kombu_compression
   value: gzip
   all: true
-- key: default_log_levels.amqp
+- key: nova::logging::default_log_levels.amqp
   value: DEBUG
   role: compute

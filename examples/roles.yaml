@@ -9,6 +9,6 @@ overrides:
 - key: kombu_compression
   value: gzip
   role: compute
-- key: default_log_levels.amqp
+- key: nova::logging::default_log_levels.amqp
   value: DEBUG
   role: compute

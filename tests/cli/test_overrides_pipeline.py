@@ -144,10 +144,10 @@ def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> N
     assert '"bz2" -> "gzip"' in output
     assert runner("push")["apply"].code == ExitCode.USAGE
 
-    runner.commit(text[: text.index("- key: default_log_levels")].replace("gzip", "bz2"))
+    runner.commit(text[: text.index("- key: nova::logging")].replace("gzip", "bz2"))
     code, output = runner("push")["apply"]
     assert code == ExitCode.OK, output
-    assert "Unset default_log_levels.amqp" in output
+    assert "Unset nova::logging::default_log_levels.amqp" in output
     assert runner("schedule")["drift"].code == ExitCode.OK
 
     assert processes.run(master, "override", "set", "max_retries=5", "--all").returncode == ExitCode.OK

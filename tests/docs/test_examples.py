@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.overrides.derived_values import list_other_names
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -21,14 +23,27 @@ ASTUTE, GLOBALS = "etc/astute.yaml", "etc/hiera/globals.yaml"
 USER_TEXTS = ("*.md", "docs/**/*.md", "examples/*.yaml", "configdb_sync/**/*.py", "configdb_sync/**/*.html")
 # Lookups were recorded on a compute node. These keys are read by the task openstack-controller instead.
 CONTROLLER_KEYS = {"max_pool_size"}
+# The recording omits class parameters. This one belongs to OpenStack's module, and `top-role-compute` does not pass it.
+CLASS_PARAMETERS = {"nova::logging::default_log_levels"}
+# The guides present these as the keys of a plugin and of a site without Fuel.
+FOREIGN_KEYS = {"ldap.url", "ntp_server"}
 
-KEY = r"(?!\S+\.(?:conf|ini):)([a-z]\w*(?:\.\w+)*)"
+KEY = r"(?!\S+\.(?:conf|ini):)([a-z]\w*(?:(?:\.|::)\w+)*)"
 """A key other than a service option, which no recorded node needs to have."""
+OVERRIDE_PATTERNS = (
+    rf"--set {KEY}=",
+    rf"override (?:set|unset) (?:--from-file )?{KEY}(?:=| --)",
+    rf"^ *- key: {KEY}$",
+    rf'\[{{"key": "{KEY}"',
+    rf'overrides\.(?:set|unset)\("{KEY}"',
+    rf'"{KEY}": (?:REMOVE|Secret)',
+)
 KEY_PATTERNS = (
     rf"configdb-sync (?!.*-r \{{?(?i:bookkeeping)).* (?:--key|-k) {KEY}",
-    rf"--set {KEY}=",
+    *OVERRIDE_PATTERNS,
     rf"(?:configdb-sync (?:lookup|find)|\$ hiera) {KEY}",
     rf"^  key: {KEY}$",
+    rf'env\.lookup\("{KEY}"',
     rf"&key={KEY}",
     r"(?<![\w./])((?:nova|rabbit|cinder|glance|public_ssl)(?:\.\w+)+)(?<!\.conf)\b",
 )
@@ -131,19 +146,23 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
     existing_keys = {
         key for path in (ASTUTE, GLOBALS) for key, _ in collect_key_types(load_recorded_file("node-2", path))
     }
-    compute_keys = load_keys_read_on_compute_node()
+    compute_keys = load_keys_read_on_compute_node() | CLASS_PARAMETERS
+    globals_keys = load_recorded_file("node-2", GLOBALS).keys()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
         if location.startswith("configdb_sync/core/deploy/prepare/traffic_hazards.py"):
             continue  # Its keys are no examples, and include some that only a manifest's default defines.
         for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):
             used_keys.add(key)
-            is_controller = re.search(r"(--node |nodes=)1 ", line)
+            is_controller = re.search(r"(--node |nodes=)1 |--role controller", line)
             read_keys = compute_keys | CONTROLLER_KEYS if is_controller else compute_keys
-            if key not in existing_keys or key.partition(".")[0] not in read_keys:
+            if key not in FOREIGN_KEYS and (key not in existing_keys or key.partition(".")[0] not in read_keys):
                 problems.append(f"{location}: {key}")
-    assert problems == []
-    assert used_keys >= {"debug", "rabbit.password", "nova.state_path", *CONTROLLER_KEYS}
+        overridden_keys = (key for pattern in OVERRIDE_PATTERNS for key in re.findall(pattern, line))
+        partial_keys = (key for key in overridden_keys if list_other_names(parse_key(key), globals_keys))
+        problems += (f"{location}: {key} reaches only some of the tasks that read the setting" for key in partial_keys)
+    assert not problems, "\n".join(problems)
+    assert used_keys >= {"debug", "rabbit.password", "nova.state_path", "kombu_compression", *CONTROLLER_KEYS}
 
 
 @pytest.mark.slow

@@ -123,6 +123,20 @@ _COMPUTATIONS = (
 )
 """The input and result paths of the other entries in ``DERIVED_KEYS`` that involve only a part of a mapping."""
 
+_INPUTS_WITH_OTHER_READERS = (
+    *("aodh", "ceilometer", "memcache_server_port", "murano_settings", "nova", "quantum_settings"),
+    *("nova_rate_limits", "nova_report_interval", "nova_service_down_time"),
+    *(f"network_metadata.vips.{name}" for name in ("management", "public", "vrouter", "vrouter_pub")),
+)
+"""The inputs in ``_COPIES`` that other tasks also read, so that an override of the copy reaches only some tasks."""
+
+_OTHER_NAMES: Mapping[KeyPath, KeyPath] = {
+    ("default_log_levels",): ("*::default_log_levels",),
+    ("roles",): ("node", "node_roles"),
+    ("node", "node_roles"): ("roles",),
+}
+"""Results of the task that it also stores under other names. The first part of such a name is a glob pattern."""
+
 OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
 """Nested keys that the ``globals`` task uses as inputs, although Fuel does not write them to its base files."""
 
@@ -258,6 +272,33 @@ def iter_results(input_key: KeyPath, derived_key: str) -> Iterator[tuple[KeyPath
             yield (*result_path, *input_key[len(input_path) :]), True
         elif is_overlapping(input_path, input_key):
             yield result_path, False
+
+
+def list_other_names(key: KeyPath, globals_keys: Collection[str]) -> list[KeyPath]:
+    """Return the other keys under which tasks read the same setting, and that an override of ``key`` cannot reach.
+
+    The copies of an input are omitted, because the ``globals`` task updates them. So are keys that only happen to be
+    equal, such as ``cinder_nodes`` and ``glance_nodes``. ``globals_keys`` are the derived keys that the node has.
+
+    >>> list_other_names(("default_log_levels", "amqp"), ["default_log_levels", "nova::logging::default_log_levels"])
+    [('nova::logging::default_log_levels', 'amqp')]
+    >>> list_other_names(("neutron_config", "L2", "base_mac"), ["neutron_config"])
+    [('quantum_settings', 'L2', 'base_mac')]
+    """
+    if key[0] not in globals_keys:
+        return []
+    for path, (pattern, *nested_names) in _OTHER_NAMES.items():
+        if is_prefix(path, key):
+            names = sorted(name for name in globals_keys if fnmatchcase(name, pattern))
+            return [(name, *nested_names, *key[len(path) :]) for name in names]
+    # If a copy contains another one, as `neutron_config` does, the innermost one is the origin of the value.
+    inputs_by_copy = {tuple(copy.split(".")): tuple(name.split(".")) for name, copy in _COPIES}
+    copy_path = max((path for path in inputs_by_copy if is_prefix(path, key)), key=len, default=None)
+    if copy_path is None:
+        return []
+    input_key = (*inputs_by_copy[copy_path], *key[len(copy_path) :])
+    is_read = any(is_prefix(tuple(name.split(".")), input_key) for name in _INPUTS_WITH_OTHER_READERS)
+    return [input_key] if is_read else []
 
 
 def select_affected_patterns(

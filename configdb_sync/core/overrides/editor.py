@@ -55,6 +55,7 @@ from configdb_sync.core.overrides.warnings import (
     find_interpolation_warnings,
     find_literal_key_warnings,
     find_logging_warnings,
+    find_other_name_warnings,
 )
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
@@ -448,6 +449,7 @@ class OverrideEditor(OverrideView):
         value_changes = ValueChanges(masker or self.load_masker(rule_set, sample_levels))
 
         rules = [rule for rule in rule_set.rules if rule in reported_rules]
+        active_rules = [rule for rule in rule_set.rules if not rule.is_expired(self.now)]
         raw_overrides = {override.address: override for override in reported_raw}
         states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
 
@@ -462,15 +464,19 @@ class OverrideEditor(OverrideView):
 
         for old_data, new_data in chain(first_pairs, remaining_pairs):
             rendering = self._render_as_if_stored(new_data, rule_set)
-            for override in new_data.raw:
-                if override.address in raw_overrides:
-                    states[override.address] |= self._compute_node_state(rendering, override)
-            for rule in reported_rules.intersection(rendering.rules):
+            node_raw = [override for override in new_data.raw if override.address in raw_overrides]
+            node_rules = [rule for rule in rendering.rules if rule in reported_rules]
+            for override in node_raw:
+                states[override.address] |= self._compute_node_state(rendering, override)
+            for rule in node_rules:
                 states[rule] |= self._compute_node_state(rendering, rule)
             before = old_data.compute_effective(old_data.rendered)
             value_changes.add_node(before, rendering)
-            node_warnings = iter_node_warnings(before, rendering, reported_rules)
-            for warning in chain(node_warnings, dict.fromkeys(find_fragment_warnings(rendering, self.reader_map))):
+            for warning in chain(
+                iter_node_warnings(before, rendering, reported_rules),
+                dict.fromkeys(find_fragment_warnings(rendering, self.reader_map)),
+                find_other_name_warnings(new_data, [*node_rules, *node_raw], active_rules),
+            ):
                 warnings[warning].append(old_data.node.id)
 
         # Mask the override values last, after the secrets of all nodes have been collected.

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.overrides.blocking import (
     FAILURE_HINT,
     UNFINISHED_CAUSE,
@@ -30,6 +30,7 @@ from configdb_sync.core.overrides.derived_values import (
     GLOBALS,
     find_stale_copies,
     is_read_by_globals_task,
+    list_other_names,
     select_affected_patterns,
 )
 from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_desired_options
@@ -64,6 +65,7 @@ class WarningKind(StrEnum):
     HELD_BACK = "held-back"
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"
+    OTHER_NAME = "other-name"
     NO_READER = "no-reader"
     LATE_WRITER = "late-writer"
     NO_SERVICE = "no-service"
@@ -212,6 +214,26 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
         messages += [f"{subject} by {item}" for items in find_hidden_results(rendering, key).values() for item in items]
         if messages and compute_state(rendering, override).has_effect:
             yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message) for message in messages)
+
+
+def find_other_name_warnings(
+    data: NodeData, overrides: Iterable[Rule | RawOverride], rules: Iterable[Rule]
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override of a setting that tasks also read under other names (U33).
+
+    A name is omitted if a raw override in ``data``, or one of the active ``rules``, covers it on the node.
+    """
+    names_by_key = {override.key: list_other_names(override.key, data.globals_keys or ()) for override in overrides}
+    if not any(names_by_key.values()):
+        return
+    covered_keys = [rule.key for rule in rules if rule.scope.matches(data.node)] + [raw.key for raw in data.raw]
+    for key, names in names_by_key.items():
+        if missed := [name for name in names if not any(is_prefix(covered, name) for covered in covered_keys)]:
+            message = (
+                f"the override of {format_key(key)} does not reach the tasks that read this setting under another"
+                f" name; to reach them, also override {', '.join(map(format_key, missed))}"
+            )
+            yield OverrideWarning(WarningKind.OTHER_NAME, key, message)
 
 
 def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]:

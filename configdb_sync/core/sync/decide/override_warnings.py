@@ -23,6 +23,7 @@ from configdb_sync.core.overrides.warnings import (
     find_globals_input_warnings,
     find_interpolation_warnings,
     find_literal_key_warnings,
+    find_other_name_warnings,
     find_stale_value_warnings,
     find_state_warnings,
 )
@@ -48,6 +49,7 @@ def find_override_warnings(
     pending_raw = [override for override in rendering.data.raw if find_pending_sources(rendering, override.key)]
     yield from find_interpolation_warnings(pending_raw)
     yield from find_literal_key_warnings(pending_raw)
+    yield from find_other_name_warnings(rendering.data, pending_raw, rendering.rules)
     # In the pre stage, Fuel's globals task has not run yet.
     if GLOBALS in file_values and node.options.stage is not Stage.PRE:
         targets = {name: item.target for name, item in decisions.items()}

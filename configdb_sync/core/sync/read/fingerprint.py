@@ -35,6 +35,7 @@ _CHANGE_WARNINGS = frozenset(
         WarningKind.GLOBALS_INPUT,
         WarningKind.INTERPOLATED,
         WarningKind.LITERAL_KEY,
+        WarningKind.OTHER_NAME,
     }
 )
 """The warnings that are shown only once, by the sync that makes the change."""
