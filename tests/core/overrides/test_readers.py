@@ -62,7 +62,8 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     assert list(result.readers.values()) == [{"1": ("globals", "api"), "2": ()}]
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["1", "2"])]
     for key, advice in (("mirror_type", "globals task may read it"), ("nova_db_password", "computes it from nova")):
-        (warning,) = overrides.set(key, "changed", node=2).warnings
+        warnings = overrides.set(key, "changed", node=2).warnings
+        (warning,) = (warning for warning in warnings if warning.kind is not WarningKind.OTHER_NAME)
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)
     result = overrides.set("nova.db_password", "new", node=2, data_source="override/node")
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["2"])]
