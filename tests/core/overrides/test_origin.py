@@ -76,7 +76,7 @@ def test_retired_password_stays_out_of_globals_if_the_deployment_stops_early(clo
 def test_edit_that_damages_the_marker_is_still_an_edit(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 40, node=2)
     cloud.sync()
-    cloud.edit(2, "astute", "]]}", "")
+    cloud.edit(2, "astute", "line): 7b", "line): ")
     cloud.edit(2, "astute", "workers: 40", "workers: 77")
     assert "was edited on the node" in str(cloud.sync())
     cloud.env.overrides.unset("workers", node=2)
