@@ -365,7 +365,8 @@ def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
         action = rng.random()
         if action < 0.5:
             key = rng.choice([*reader.read(node_raw).values, "new", "other", "a"])
-            overrides[key] = rng.choice((1, "x", {"y": [1]}, None, ["p"]))
+            # After a lost write, an earlier duplicate of a key would look like our line if it had the same value.
+            overrides[key] = rng.choice((41, "ours", {"y": [1]}, None, ["p"]))
         elif action < 0.8 and overrides:
             del overrides[rng.choice(list(overrides))]
         elif action < 0.87:
