@@ -177,18 +177,22 @@ class TransactionEngine:
     def provision(self, nodes: list[JSONObject], status: str = "provisioned") -> None:
         """Do Nailgun's part of provisioning. ``status`` is ``error`` after a failure, and ``discover`` after a stop."""
         self.add_transaction("provision", "error" if status == "error" else "ready")
+        if status == "discover":
+            # A stop hides the transactions of Deploy Changes, which then never end.
+            self._create("deployment", "pending").is_hidden = True
+            self.add_transaction("stop_deployment")
         self.cluster["status"] = {"error": "error", "discover": "stopped"}.get(status, "partially_deployed")
         for node in nodes:
             error_type = "provision" if status == "error" else None
             node |= {"status": status, "error_type": error_type, "pending_addition": status == "discover"}
 
-    def stop(self, node_status: str = "ready") -> None:
-        """Do what ``fuel stop`` does on 9.2. The rows stay as they are, and the transaction is ready.
+    def stop(self) -> None:
+        """Do what ``fuel stop`` does. The rows stay as they are, and the transaction is ready.
 
-        Its nodes are ``stopped`` after Deploy Changes, and ``ready`` after a run of selected tasks.
+        Fuel 9 reports the nodes as ready too, even if none of their tasks has run. Newton fixed that.
         """
         for transaction in self._list_running():
-            _set_statuses(transaction.nodes, node_status)
+            _set_statuses(transaction.nodes, "ready" if self.release.startswith("9.") else "stopped")
             self._end(transaction, "ready", None)
         self.cluster["status"] = "stopped"
         self.add_transaction("stop_deployment")

@@ -12,7 +12,7 @@ from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES, is_undeployed
+from configdb_sync.fuel.nailgun.node_list import is_undeployed, may_be_unfinished
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
@@ -76,11 +76,12 @@ def _find_erased_ids(
     """Return the nodes that are known to have no settings, without reading their files."""
     erased_ids = {node.uid for node in nodes if is_undeployed(node)}
     # After a reset, these nodes are still erased if their deployment ended before the first stage.
-    failed_ids = {node.uid for node in nodes if node.status in FAILED_STATUSES}
-    if failed_ids and StageRuns.load(database, environment_id).precedes_reset(
+    environment_status = nailgun.get_cluster(environment_id).status
+    unfinished_ids = {node.uid for node in nodes if may_be_unfinished(node, environment_status)}
+    if unfinished_ids and StageRuns.load(database, environment_id).precedes_reset(
         nailgun.list_transactions(environment_id)
     ):
-        return erased_ids | failed_ids
+        return erased_ids | unfinished_ids
     return erased_ids
 
 

@@ -307,8 +307,10 @@ def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool =
 def _fetch_node_list(nailgun: NailgunClient, environment_id: int) -> NailgunNodeList:
     """Return Nailgun's list of an environment's nodes."""
     nodes = nailgun.list_nodes(environment_id)
-    name = sanitize_line(nailgun.get_cluster(environment_id).name)
-    return NailgunNodeList(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id), name)
+    cluster, tags_by_role = nailgun.get_cluster(environment_id), nailgun.get_role_tags(environment_id)
+    return NailgunNodeList(
+        nailgun.url, environment_id, nodes, tags_by_role, sanitize_line(cluster.name), cluster.status
+    )
 
 
 def _connect_bus_nodes(

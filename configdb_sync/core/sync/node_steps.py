@@ -34,7 +34,6 @@ from configdb_sync.core.sync.read.node_identity import NodeIdentifier
 from configdb_sync.core.sync.report.debug_log import log_attribution, log_decision
 from configdb_sync.core.sync.write.apply import NodeWork
 from configdb_sync.errors import ConfigDBSyncError, NodeError
-from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.fuel.nodes.selection import NOT_DEPLOYED_REASON
 
@@ -72,7 +71,7 @@ def _awaits_globals_task(context: RunContext, snapshot: NodeSnapshot) -> bool:
     is_needed = run.options.stage is Stage.PRE or node_id in run.options.nodes
     if snapshot.has_globals or is_needed or not run.source.supports_writes:
         return False
-    if run.node_list is not None and run.node_list.statuses.get(node_id) in FAILED_STATUSES:
+    if run.node_list is not None and run.node_list.may_be_unfinished(node_id):
         return True
     # Nailgun reports a node as ready after any successful task, so its status does not prove that `globals` has run.
     return run.options.stage is None and node_id in context.erased_ids and GLOBALS in context.records.load(node_id)

@@ -34,6 +34,14 @@ def is_undeployed(node: NailgunNode) -> bool:
     return node.status in _UNDEPLOYED_STATUSES or has_failed_provisioning
 
 
+def may_be_unfinished(node: NailgunNode, environment_status: str | None) -> bool:
+    """Return whether a node's last deployment may have ended before all tasks had run.
+
+    When a deployment is stopped, Fuel 9 reports its nodes as ready, even if they have not run a single task.
+    """
+    return node.status in FAILED_STATUSES or (node.status == READY and environment_status == "stopped")
+
+
 def get_skip_reason(node: NailgunNode) -> str | None:
     """Return why a node cannot be synced now, or None if it can."""
     if node.pending_deletion:
@@ -72,6 +80,7 @@ class NailgunNodeList:
     nodes: Sequence[NailgunNode]
     tags_by_role: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     environment_name: str | None = None
+    environment_status: str | None = None
 
     @cached_property
     def by_id(self) -> Mapping[str, NailgunNode]:
@@ -104,6 +113,10 @@ class NailgunNodeList:
     def is_deploying(self, uid: str) -> bool:
         """Return whether a deployment is running tasks on a node."""
         return uid in self.by_id and self.by_id[uid].status == DEPLOYING
+
+    def may_be_unfinished(self, uid: str) -> bool:
+        """Return whether a node's last deployment may have been stopped, or has failed."""
+        return uid in self.by_id and may_be_unfinished(self.by_id[uid], self.environment_status)
 
     def find_ids_by_fqdn(self, fqdn: str) -> tuple[str, ...]:
         """Return the IDs of the nodes with this FQDN. There is at most one, unless Nailgun's data is inconsistent."""

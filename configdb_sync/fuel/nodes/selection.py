@@ -108,6 +108,8 @@ class SelectedNodes:
         node_id = outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""
         node = self.node_list.by_id.get(node_id) if self.node_list else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
+        if self.node_list and self.node_list.may_be_unfinished(node_id):
+            status = "stopped"
         if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
             return SkippedNode(node_id, {}, {}, NOT_DEPLOYED_REASON, fqdn, is_undeployed=True)
         return outcome

@@ -191,7 +191,7 @@ def collect_deployment_findings(
         if not entries:
             continue
         subject = f"the reverted value of {name}" if all(entry.is_removed for entry in entries.values()) else name
-        text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed"
+        text = f"{format_node_ids(sorted(entries, key=natural_sort_key))}: {subject} is synced but not deployed"
         findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
     return findings
 

@@ -341,8 +341,8 @@ def record_plugin_state(store: FindingStore, environment_id: int, *, is_at_risk:
         store.resolve(environment_id, lambda finding: finding.kind is FindingKind.PLUGIN_DISABLED)
         return
     text = (
-        "the plugin is disabled, so Fuel's deployments remove the overrides from the nodes; tick ConfigDB"
-        " synchronization in the environment's Settings, under Other, and press Deploy Changes"
+        "the plugin is disabled; tick ConfigDB synchronization in the environment's Settings, under Other, and press"
+        " Deploy Changes"
     )
     store.save(environment_id, [Finding(environment_id, FindingKind.PLUGIN_DISABLED, text)], lambda _: False)
 

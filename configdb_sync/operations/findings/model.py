@@ -94,7 +94,7 @@ HEADLINES = {
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
     FindingKind.NODES_UNAVAILABLE: "the nodes are unreachable",
     FindingKind.ENVIRONMENT_DELETED: "the environment was deleted",
-    FindingKind.PLUGIN_DISABLED: "the plugin is disabled",
+    FindingKind.PLUGIN_DISABLED: "Fuel's deployments remove the overrides",
     FindingKind.NOT_WATCHED: "the environment cannot be checked",
 }
 """The notification headline for each finding kind."""

@@ -1,6 +1,6 @@
 """A cloud that goes through Fuel's life cycle, and knows what is true without asking the product (U48).
 
-Nailgun 9.2 has the following states. Each transition was observed on a real master.
+Nailgun 9.2 has the following states. The transitions follow what a real master does.
 
 ===========  ===================================================================================================
 environment  ``new`` (also after a reset), ``deployment``, ``stopped``, ``error``, ``partially_deployed``,
@@ -40,7 +40,7 @@ class LifeCycle:
 
     Attributes:
         last_read: The values of ``KEYS`` that each node's tasks last read.
-        settled: The values that a complete deployment has read, and that have been in the node's files ever since.
+        settled: The values that a complete deployment has read, and whose files and overrides have not changed since.
         edited_ids: The nodes whose files a person has changed since their installation.
         reinstalled_ids: The deployed nodes that were provisioned again without a reset.
     """
@@ -110,7 +110,7 @@ class LifeCycle:
         engine.executed.clear()
         transaction = engine.transactions[engine.deploy_changes(force=force)]
         if transaction.is_running:
-            engine.stop("stopped")
+            engine.stop()
         elif transaction.fields["status"] == "ready" and not engine.disabled:
             complete_ids = {int(node_id) for node_id, task in engine.executed if task == "update_hosts"}
             self.settled |= {node_id: dict(self.last_read[node_id]) for node_id in complete_ids}

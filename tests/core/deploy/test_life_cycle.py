@@ -37,7 +37,7 @@ def read_status(world: LifeCycle) -> dict[str, Any]:
     return dict(environment)
 
 
-def count_keys(world: LifeCycle) -> tuple[int, ...] | None:
+def count_keys(world: LifeCycle) -> tuple[int | None, ...] | None:
     """Return the numbers of pending, synced and deployed keys."""
     counts = read_status(world)["overridden_keys"]
     return counts and (counts["pending"], counts["synced"], counts["deployed"])
@@ -100,13 +100,17 @@ def test_status_forgets_the_rollout_that_a_reset_has_ended(world: LifeCycle) -> 
     assert (read_status(world)["status"], "deploy`" in world.cloud.cli("status").err) == (None, False)
 
 
-@pytest.mark.sample("pre-stopped", "globals-ready")
-@pytest.mark.parametrize(("stop_at", "status"), [("pre", "stopped"), ("globals", "stopped"), ("globals", "ready")])
-def test_node_that_was_stopped_before_globals_has_no_findings(world: LifeCycle, stop_at: str, status: str) -> None:
+@pytest.mark.sample("9.2-upload_configuration-watch", "9.2-pre-*", "newton-globals-watch")
+@pytest.mark.parametrize("command", ["status", "watch"])
+@pytest.mark.parametrize("stop_at", ["upload_configuration", "pre", "globals"])
+@pytest.mark.parametrize("release", ["9.2", "newton"])
+def test_node_that_was_stopped_before_globals_has_no_findings(world: LifeCycle, stop_at: str, command: str) -> None:
     world.reset()
     world.deploy(stop_at=stop_at)
-    world.fuel.nailgun.set_all_statuses(status)
+    world.cloud.cli(command)
     assert read_status(world)["status"] is None
+    # A run of selected tasks makes the environment operational, although its nodes still lack their files.
+    world.fuel.nailgun.cluster["status"] = "operational" if stop_at == "globals" else "stopped"
     assert world.cloud.cli("watch").out == f"environment 5: no findings (nodes 1, 2: {ERASED})\n"
     assert (world.cloud.sync().uploads, world.fuel.nailgun.notifications) == (0, [])
     assert not world.cloud.env.deploy().transactions
@@ -169,9 +173,18 @@ def test_tasks_that_run_without_the_stages_undeploy_only_the_keys_in_their_files
 
 def test_deployment_that_never_started_on_a_node_leaves_its_keys_deployed(world: LifeCycle) -> None:
     world.deploy(stop_at="upload_configuration")
-    world.fuel.nailgun.set_all_statuses("ready")
     world.deploy()
     assert "2" not in world.fuel.list_remaining()
+
+
+def test_removal_of_an_override_that_fuel_has_wiped_is_not_deployed(fuel: FuelCloud) -> None:
+    world = LifeCycle(fuel)
+    fuel.env.overrides.set("verbose", True, node=2)
+    world.deploy(force=True)
+    world.deploy(stop_at="main")
+    fuel.env.overrides.unset("verbose", node=2)
+    fuel.cloud.cli("watch")
+    assert count_keys(world) == (0, 1, None)
 
 
 def test_operator_is_told_about_nodes_that_could_not_be_checked(world: LifeCycle) -> None:

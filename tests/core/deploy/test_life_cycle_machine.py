@@ -75,6 +75,8 @@ class LifeCycleMachine(RuleBasedStateMachine):
     @rule(override=OVERRIDES, command=CHECKS)
     def set_override(self, override: str, command: str | None) -> None:
         cloud, value = self.world.cloud, next(self.numbers)
+        for values in self.world.settled.values():
+            values.pop("extra" if override.startswith("raw ") else override, None)
         if override.startswith("raw "):
             cloud.put_overrides(None, override.removeprefix("raw "), {"extra": value})
         else:
@@ -84,6 +86,7 @@ class LifeCycleMachine(RuleBasedStateMachine):
     @rule(command=CHECKS)
     def clear_overrides(self, command: str | None) -> None:
         assert self.world.cloud.cli("override", "clear", "--yes").code == 0
+        self.world.settled.clear()
         self.check(command)
 
     # Fuel

@@ -127,6 +127,9 @@ def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployme
     state until the node is deployed.
     """
     undeployed = {entry.key: _SYNCED_STATES[entry.state] for entry in deployments if entry.state.is_outstanding}
+    # If Fuel had already wiped an override when it was removed, no file shows that the services still use its value.
+    unsynced_removals = (entry for entry in deployments if entry.data_sources and entry.key not in rendering.targets)
+    undeployed = {entry.key: _SYNCED_STATES[DeploymentState.UNKNOWN] for entry in unsynced_removals} | undeployed
     states = {}
     for key in sorted({*rendering.targets, *undeployed, *(entry.key for entry in rendering.data.ledger.synced)}):
         state = compute_key_state(rendering, key, deployments)
