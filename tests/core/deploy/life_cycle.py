@@ -42,6 +42,7 @@ class LifeCycle:
         last_read: The values of ``KEYS`` that each node's tasks last read.
         settled: The values that a complete deployment has read, and whose files and overrides have not changed since.
         edited_ids: The nodes whose files a person has changed since their installation.
+        ever_edited_ids: Like ``edited_ids``, but including earlier installations.
         reinstalled_ids: The deployed nodes that were provisioned again without a reset.
     """
 
@@ -49,6 +50,7 @@ class LifeCycle:
     last_read: dict[int, dict[str, Any]] = field(default_factory=dict)
     settled: dict[int, dict[str, Any]] = field(default_factory=dict)
     edited_ids: set[int] = field(default_factory=set)
+    ever_edited_ids: set[int] = field(default_factory=set)
     reinstalled_ids: set[int] = field(default_factory=set)
 
     def __post_init__(self) -> None:
@@ -108,6 +110,9 @@ class LifeCycle:
         engine.hold_at = STAGE_TASKS.get(stop_at or "", stop_at)
         engine.failing = {(str(self.nodes[-1]["id"]), fail_at)} if fail_at else set()
         engine.executed.clear()
+        if engine.disabled:
+            # No stage sees the reinstalled nodes, so only a check before this deployment can explain their lost files.
+            self.edited_ids |= self.ever_edited_ids
         transaction = engine.transactions[engine.deploy_changes(force=force)]
         if transaction.is_running:
             engine.stop()
@@ -131,6 +136,7 @@ class LifeCycle:
         self.cloud.write(node_id, "override/node", {"local": next(cloud_ticks)})
         self._set_modification_time(node_id, "override/node")
         self.edited_ids.add(node_id)
+        self.ever_edited_ids.add(node_id)
 
     def _erase(self, node_id: int, *, keeps_files: bool = False) -> None:
         if not keeps_files:
