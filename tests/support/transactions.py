@@ -55,6 +55,7 @@ class StoredTransaction:
     nodes: list[JSONObject] = field(default_factory=list)
     selected_tasks: Collection[str] | None = None
     runnable: set[tuple[str, str]] = field(default_factory=set)
+    new_node_ids: set[str] = field(default_factory=set)
     rows: list[JSONObject] = field(default_factory=list)
     settled: set[tuple[str, str]] = field(default_factory=set)
     """The (node, task) pairs that are no longer due because of its history."""
@@ -192,6 +193,9 @@ class TransactionEngine:
         Fuel 9 reports the nodes as ready too, even if none of their tasks has run. Newton fixed that.
         """
         for transaction in self._list_running():
+            # The next deployment runs the tasks that have never succeeded on a node.
+            unfinished = {(row["node_id"], row["task_name"]) for row in transaction.rows if row["status"] != "ready"}
+            self.due |= {pair for pair in unfinished if pair[0] in transaction.new_node_ids}
             _set_statuses(transaction.nodes, "ready" if self.release.startswith("9.") else "stopped")
             self._end(transaction, "ready", None)
         self.cluster["status"] = "stopped"
@@ -398,7 +402,7 @@ class TransactionEngine:
             self._end(transaction, "error", self.serialization_error)
             return
         transaction.nodes, transaction.selected_tasks = nodes, task_ids
-        new_node_ids = {str(node["id"]) for node in nodes if node["status"] != "ready"}
+        new_node_ids = transaction.new_node_ids = {str(node["id"]) for node in nodes if node["status"] != "ready"}
         transaction.runnable = {
             (node_id, task["id"])
             for task in self.tasks

@@ -38,14 +38,8 @@ class ErasedNodeStore:
         query = select_erased_ids(self.environment_id)
         return self.database.read(lambda connection: frozenset(connection.scalars(query)))
 
-    def update(self, erased_ids: Collection[str], deployed_ids: Collection[str] = ()) -> None:
-        """Mark the nodes in ``erased_ids`` as erased, and those in ``deployed_ids`` as not erased.
-
-        Nodes that no sync has listed are ignored, because nothing is stored about them.
-        """
-        is_selected = sa.and_(
-            NODES.c.environment == self.environment_id, NODES.c.node.in_({*erased_ids, *deployed_ids})
-        )
-        statement = sa.update(NODES).where(is_selected).values(erased=NODES.c.node.in_(erased_ids))
-        if erased_ids or deployed_ids:
-            self.database.write(lambda connection: connection.execute(statement))
+    def update(self, node_ids: Collection[str], *, is_erased: bool) -> None:
+        """Set or clear the mark. Nodes that no sync has listed are ignored, because nothing is stored about them."""
+        is_selected = sa.and_(NODES.c.environment == self.environment_id, NODES.c.node.in_(node_ids))
+        statement = sa.update(NODES).where(is_selected).values(erased=is_erased)
+        self.database.write(lambda connection: connection.execute(statement))

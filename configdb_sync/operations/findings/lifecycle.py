@@ -302,8 +302,7 @@ def record_erased_nodes(store: FindingStore, environment_id: int, erased_ids: Co
     """Mark nodes as erased, and forget their findings and sync failures (U48). See ``store.erased_nodes``."""
     if not erased_ids:
         return
-    nodes = ErasedNodeStore(store.database, environment_id)
-    nodes.update(set(erased_ids) - nodes.load())
+    _mark_as_erased(store, environment_id, erased_ids)
     _resolve_node_findings(store, environment_id, erased_ids)
     for last_run in RunStore(store.database, store.clock).list_recent(environment_id, 1):
         clear_failures(store.database, last_run, erased_ids, lambda _node_id, _problem: True)
@@ -320,12 +319,20 @@ def _record_installations(store: FindingStore, environment_id: int, plans: Colle
     record_erased_nodes(store, environment_id, {plan.node for plan in plans if plan.is_undeployed and plan.is_skipped})
     # The `pre` stage has synced these nodes, so their findings and failures are new, and must be kept.
     reinstalled_ids = {plan.node for plan in plans if plan.is_undeployed and not plan.is_skipped}
+    _mark_as_erased(store, environment_id, reinstalled_ids)
     nodes = ErasedNodeStore(store.database, environment_id)
     deployed_ids = nodes.load().intersection(plan.node for plan in plans if plan.inventory_node) - reinstalled_ids
     if deployed_ids:
         # Invalidate the cached key counts, which were not updated for these nodes while they were marked as erased.
         TrackedNodeStore(store.database, environment_id).save_validity_marker(None)
-    nodes.update(reinstalled_ids, deployed_ids)
+        nodes.update(deployed_ids, is_erased=False)
+
+
+def _mark_as_erased(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
+    nodes = ErasedNodeStore(store.database, environment_id)
+    if node_ids and (new_ids := set(node_ids) - nodes.load()):
+        nodes.update(new_ids, is_erased=True)
+        store.delete_events(environment_id, new_ids)
 
 
 def _resolve_node_findings(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:

@@ -9,7 +9,7 @@ rows, so they are intact after the next upgrade, and adding a kind does not requ
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
@@ -114,6 +114,14 @@ class FindingStore:
         """Resolve the open findings for which ``should_resolve`` returns true. Writes nothing if there are none."""
         if any(map(should_resolve, self.list_open(environment_id))):
             self.save(environment_id, (), should_resolve)
+
+    def delete_events(self, environment_id: int, node_ids: Collection[str]) -> None:
+        """Delete the findings that record past events on these nodes, such as uploaded edits."""
+        is_event = FINDINGS.c.kind.in_([kind.value for kind in EVENT_KINDS])
+        statement = sa.delete(FINDINGS).where(
+            FINDINGS.c.environment == environment_id, FINDINGS.c.node.in_(node_ids), is_event
+        )
+        self.database.write(lambda connection: connection.execute(statement))
 
     def list_open(self, environment_id: int | None = None) -> list[StoredFinding]:
         """Return the open findings of one or all environments, sorted by environment, node and kind."""

@@ -55,6 +55,9 @@ class LifeCycle:
 
     def __post_init__(self) -> None:
         actions = self.fuel.engine.actions
+        # As in Fuel's graph, this task precedes the stages.
+        self.fuel.engine.tasks.sort(key=lambda task: task["id"] != "pre_hiera_config")
+        actions["pre_hiera_config"] = lambda _: None
         actions["upload_configuration"] = partial(self._write_file, "astute", self._upload)
         actions["globals"] = partial(self._write_file, "globals", self._compute_globals)
         actions["create_resources"] = self._read_keys
@@ -110,6 +113,7 @@ class LifeCycle:
         engine.hold_at = STAGE_TASKS.get(stop_at or "", stop_at)
         engine.failing = {(str(self.nodes[-1]["id"]), fail_at)} if fail_at else set()
         engine.executed.clear()
+        empty_ids = {node["id"] for node in self.nodes if not self.cloud.path(node["id"], "globals").exists()}
         if engine.disabled:
             # No stage sees the reinstalled nodes, so only a check before this deployment can explain their lost files.
             self.edited_ids |= self.ever_edited_ids
@@ -117,7 +121,7 @@ class LifeCycle:
         if transaction.is_running:
             engine.stop()
         elif transaction.fields["status"] == "ready" and not engine.disabled:
-            complete_ids = {int(node_id) for node_id, task in engine.executed if task == "update_hosts"}
+            complete_ids = empty_ids | {int(node_id) for node_id, task in engine.executed if task == "pre_hiera_config"}
             self.settled |= {node_id: dict(self.last_read[node_id]) for node_id in complete_ids}
         for row in (row for child in engine.transactions.values() if child.parent is transaction for row in child.rows):
             # Nobody can know whether a task that did not finish has written its file.

@@ -116,6 +116,9 @@ def test_node_that_was_stopped_before_globals_has_no_findings(world: LifeCycle, 
     assert not world.cloud.env.deploy().transactions
     assert not world.cloud.path(1, "globals").exists()
 
+    world.deploy()
+    assert (count_keys(world), read_status(world)["nodes"]["edited"]) == ((0, 0, 2), [])
+
 
 def test_files_that_a_reset_has_erased_are_not_edits(world: LifeCycle) -> None:
     world.reset()

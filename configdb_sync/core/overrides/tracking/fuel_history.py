@@ -65,7 +65,7 @@ class FuelHistory:
         if any(entry.since != next_id or transitions.awaits_readiness(entry) for entry in entries):
             nodes = _apply_node_statuses(nodes, self.nailgun.list_nodes(self.environment_id), next_id)
             nodes = self._apply_unwatched_deployments(transactions, stored_nodes, nodes)
-        histories = self._fetch_histories(transactions, nodes)
+        histories = self._fetch_histories(transactions, stored_nodes, nodes)
         return {node_id: transitions.apply_history(keys, histories[node_id]) for node_id, keys in nodes.items()}
 
     def _apply_unwatched_deployments(
@@ -88,7 +88,9 @@ class FuelHistory:
                 updated_nodes[run.node] = transitions.apply_rewrite(keys, SOURCES_BY_TASK[run.task], transaction.id)
         return updated_nodes
 
-    def _fetch_histories(self, transactions: Sequence[Transaction], nodes: Deployments) -> dict[str, NodeHistory]:
+    def _fetch_histories(
+        self, transactions: Sequence[Transaction], stored_nodes: Mapping[str, TrackedNode], nodes: Deployments
+    ) -> dict[str, NodeHistory]:
         """Return what Fuel's transactions have done on each node since its keys were synced, by node ID.
 
         Reading a transaction's tasks is slow, so it is done only for nodes with a key that the transaction could have
@@ -121,14 +123,15 @@ class FuelHistory:
             node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
             if not node_ids or (transaction is batch_transaction and not transaction.is_running):
                 continue
+            new_ids = {node_id for node_id in node_ids if stored_nodes[node_id].first_deployment_id == transaction.id}
             if transaction is batch_transaction:
                 for node_id in node_ids.intersection(batch_node_ids):
                     histories[node_id] = histories[node_id]._replace(batch_id=transaction.id)
             elif transaction.is_running:
-                for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids):
+                for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids, new_ids):
                     histories[node_id] = histories[node_id]._replace(running_id=transaction.id)
             elif transaction.has_succeeded and set(stage_runs.list_absent(transaction.id)) <= {Stage.POST}:
-                for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids):
+                for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids, new_ids):
                     histories[node_id] = histories[node_id]._replace(completed_id=transaction.id)
         return histories
 
@@ -231,11 +234,18 @@ def _apply_node_statuses(nodes: Deployments, listed_nodes: Sequence[NailgunNode]
     return remaining
 
 
-def _find_completely_deployed(nailgun: NailgunClient, transaction: Transaction, node_ids: set[str]) -> Iterator[str]:
-    """Yield the nodes on which a transaction has run all tasks with the overrides in place, or is about to."""
+def _find_completely_deployed(
+    nailgun: NailgunClient, transaction: Transaction, node_ids: set[str], new_ids: set[str]
+) -> Iterator[str]:
+    """Yield the nodes on which a transaction has run all tasks with the overrides in place, or is about to.
+
+    The transaction is the first to run ``globals`` on the nodes in ``new_ids``. It skips the tasks that a stopped
+    deployment has already run on them, but those tasks precede the ones that configure services.
+    """
     node_tasks = [_FIRST_TASK] if transaction.is_running else [_FIRST_TASK, _LAST_TASK]
     stage_tasks = [] if transaction.is_running else [STAGE_TASKS[Stage.PRE], STAGE_TASKS[Stage.MAIN]]
     runs = nailgun.get_task_runs(transaction, [*node_ids, MASTER_UID], [*node_tasks, *stage_tasks])
     ready = {(run.node, run.task) for run in runs if run.status == TaskStatus.READY}
+    ready.update((node_id, _FIRST_TASK) for node_id in new_ids)
     if all((MASTER_UID, task) in ready for task in stage_tasks):
         yield from (node_id for node_id in node_ids if all((node_id, task) in ready for task in node_tasks))

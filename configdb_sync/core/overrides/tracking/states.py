@@ -360,6 +360,8 @@ class TrackedNode(msgspec.Struct, frozen=True):
         inputs: The digests that identify equivalent nodes. This field and ``check`` become outdated if a rule expires
             or someone else writes to ConfigDB (see ``count_validity``).
         is_new: Fuel's latest deployment is the node's first deployment.
+        first_deployment_id: The ID of the transaction that runs ``globals`` for the first time since the node's
+            installation, if it is known. An earlier one may have been stopped before that task.
         unverified: The unverified changes that Fuel has deployed to the node since its last ``deploy`` batch, if any.
         expiries: How the pending keys in ``check`` will change as rules expire.
     """
@@ -370,6 +372,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
     unwatched_id: int | None = None
     inputs: frozenset[InputDigest] = frozenset()
     is_new: bool = False
+    first_deployment_id: int | None = None
     unverified: UnverifiedChange | None = None
     expiries: frozenset[ExpiryForecast] = frozenset()
 

@@ -188,7 +188,7 @@ class DeploymentTracker:
                 keys = transitions.add_sync(node.keys, observation, stage, since)
                 keys = transitions.mark_found_keys_as_read(node.keys, keys, observation)
                 is_new |= observation.is_new
-                node = replace(node, unverified=None) if observation.is_new else node
+                node = replace(node, unverified=None, first_deployment_id=since) if observation.is_new else node
             return replace(node, keys=keys, is_new=is_new, unwatched_id=unwatched_id or node.first_unwatched_id)
 
         self._update_nodes({*by_node, *unchanged_ids}, add_sync)
