@@ -7,11 +7,12 @@ class cloud::nova ($options) {
   $configuration = hiera_hash('configuration', {})
 
   $shared = {
-    'DEFAULT/debug'                         => hiera('debug', false),
-    'DEFAULT/default_log_levels'            => $::nova::logging::levels,
-    'DEFAULT/state_path'                    => $nova['state_path'],
-    'DEFAULT/use_stderr'                    => hiera('use_stderr', false),
-    'oslo_messaging_rabbit/rabbit_password' => $rabbit['password'],
+    'DEFAULT/debug'                           => hiera('debug', false),
+    'DEFAULT/default_log_levels'              => $::nova::logging::levels,
+    'DEFAULT/state_path'                      => $nova['state_path'],
+    'DEFAULT/use_stderr'                      => hiera('use_stderr', false),
+    'oslo_messaging_rabbit/kombu_compression' => hiera('kombu_compression', ''),
+    'oslo_messaging_rabbit/rabbit_password'   => $rabbit['password'],
   }
 
   file { '/var/lib/small-cloud/nova.conf':
