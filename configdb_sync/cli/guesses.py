@@ -347,6 +347,8 @@ def _guess_flag(flag: str, options: dict[str, click.Option]) -> list[str]:
             return replacement.split()
     long_names = [name.removeprefix("--") for name in options if name.startswith("--") and not options[name].hidden]
     typed_name = flag.lstrip("-")
+    if typed_name == "data-source":
+        return []  # It selects one file, whereas --data-sources replaces the list that later syncs use.
     for name, similarity in find_similar_names(typed_name, long_names).items():
         # One wrong letter in a short name is a typing error, but --sync does not mean --since.
         if similarity >= _MIN_FLAG_SIMILARITY or len(name) == len(typed_name):

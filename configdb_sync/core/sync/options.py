@@ -9,9 +9,10 @@ from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.hiera.data_source_config import check_entries, combine_entries, replace_entries
+from configdb_sync.basics.hiera.data_source_config import apply_entries, check_entries, combine_entries, replace_entries
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, DEFAULT_PARALLEL, Levels
 from configdb_sync.configdb.client.addresses import Addresses
+from configdb_sync.errors import SettingsError
 
 
 class Accept(Enum):
@@ -67,9 +68,17 @@ class RunOptions:
         self.addresses.validate()
 
     def with_remembered_data_sources(self, remembered: Sequence[str]) -> RunOptions:
-        """Return the options with the entries that an earlier sync was given, unless this sync has its own (U7)."""
+        """Return the options with the entries that an earlier sync was given, unless this sync has its own (U7).
+
+        Entries that conflict with the settings are dropped, because they must not fail a stage.
+        """
         merge = replace_entries if self.remembers_data_sources else combine_entries
-        return replace(self, data_sources=merge(remembered, self.data_sources))
+        entries = merge(remembered, self.data_sources)
+        try:
+            apply_entries(entries, ())
+        except SettingsError:
+            return self
+        return replace(self, data_sources=entries)
 
     @property
     def is_narrowed(self) -> bool:

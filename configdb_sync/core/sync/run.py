@@ -42,7 +42,14 @@ from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
 from configdb_sync.core.sync.report.text import PrintablePlan
 from configdb_sync.core.sync.write.apply import apply_node
-from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
+from configdb_sync.errors import (
+    BusyError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    NodeError,
+    OutOfTimeError,
+    UndeclaredFileError,
+)
 from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.database import Database
@@ -275,8 +282,12 @@ class Run(RunInputs):
             return
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         plugin_blocks = {name for plan in plans for name in plan.plugin_blocks}
+        options, problems = context.run.options, (problem for plan in plans for problem in plan.problems)
+        if not nodes or any(isinstance(problem, UndeclaredFileError) for problem in problems):
+            # Later stages must not inherit a list of data sources that does not work.
+            options = replace(options, remembers_data_sources=False)
         try:
-            context.remote.index_nodes(nodes, context.run.options, existing_ids, plugin_blocks)
+            context.remote.index_nodes(nodes, options, existing_ids, plugin_blocks)
         except ConfigDBError as error:
             progress.stop(error)
 

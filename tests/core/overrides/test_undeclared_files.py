@@ -29,7 +29,7 @@ def override_site(cloud: Cloud, entry: str = "site", *, in_fuel: bool = False) -
     original = cloud.write(1, "site", {"banner": "old"})
     set_hierarchy(cloud, "site", "astute")
     declare(cloud, entry, in_fuel=in_fuel)
-    cloud.sync()
+    assert cloud.cli("sync", "--from", cloud.root).code == 0
     assert cloud.cli("override", "set", "banner=new", "--all", "--for", "1h", "--sync").code == 0
     return original
 
@@ -61,7 +61,6 @@ def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
     cloud = empty_cloud
     override_site(cloud)
     declare(cloud)
-    cloud.env.sync()  # This replaces the remembered entries.
     for command in ("override unset banner --all --sync", "plan", "watch", "sync --stage pre", "sync --stage main"):
         result = cloud.cli(*command.split())
         assert "add 'site' to the data_sources setting" in result.out, command
@@ -107,3 +106,21 @@ def test_option_is_remembered_until_the_data_source_is_removed(empty_cloud: Clou
     cloud.settings["data_sources"] = []
     for command in ("sync --data-sources=-site", "sync --data-sources=-site", "sync"):
         assert "not a data source" in run(f"{command} --verbose"), command
+
+
+@pytest.mark.parametrize(("entry", "configured"), [("-astute", []), ("copy=astute", []), ("other=site", ["site"])])
+def test_earlier_option_does_not_break_a_stage(empty_cloud: Cloud, entry: str, configured: list[str]) -> None:
+    cloud = empty_cloud
+    cloud.add_node(1)
+    cloud.settings["data_sources"] = []
+    cloud.cli("sync", "--from", cloud.root)
+    cloud.cli("override", "set", "workers=4", "--all", "--sync")
+    cloud.cli("sync", f"--data-sources={entry}")
+    cloud.settings["data_sources"] = configured
+    cloud.rewrite(1)
+    assert (cloud.cli("sync", "--stage", "main").code, cloud.read(1)["workers"]) == (0, 4)
+
+
+def test_misplaced_data_source_option_is_not_corrected_to_the_list(empty_cloud: Cloud) -> None:
+    result = empty_cloud.cli("override", "unset", "banner", "--all", "--data-source", "site", "--sync")
+    assert (result.code, "--data-sources site" in result.err) == (2, False)
