@@ -180,6 +180,18 @@ def test_deployment_that_never_started_on_a_node_leaves_its_keys_deployed(world:
     assert "2" not in world.fuel.list_remaining()
 
 
+@pytest.mark.parametrize(("task", "counts"), [("globals", (0, 0, 4)), ("create_resources", (0, 1, 3))])
+def test_restored_override_is_still_deployed_unless_a_service_may_have_missed_it(
+    world: LifeCycle, task: str, counts: tuple[int, ...]
+) -> None:
+    world.cloud.env.overrides.set("verbose", True, all_nodes=True)
+    world.deploy(force=True)
+    world.deploy(fail_at=task)
+    world.cloud.rewrite(1, "globals")
+    world.cloud.cli("watch", "--apply")
+    assert (world.look_up(1)["verbose"], count_keys(world)) == (True, counts)
+
+
 def test_removal_of_an_override_that_fuel_has_wiped_is_not_deployed(fuel: FuelCloud) -> None:
     world = LifeCycle(fuel)
     fuel.env.overrides.set("verbose", True, node=2)

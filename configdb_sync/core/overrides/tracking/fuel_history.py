@@ -173,6 +173,21 @@ def find_wiped_nodes(
     return wiped_ids
 
 
+def find_nodes_awaiting_main_stage(
+    nailgun: NailgunClient, transactions: Sequence[Transaction], nodes: Mapping[str, TrackedNode]
+) -> set[str]:
+    """Return the nodes that were synced in or after the last deployment, if it ended before its ``main`` stage.
+
+    The tasks that configure services follow that stage, so none of them has run on these nodes since their last sync.
+    """
+    deployment = next((transaction for transaction in reversed(transactions) if transaction.is_real_deployment), None)
+    if deployment is None or deployment.is_running:
+        return set()
+    node_ids = {node_id for node_id, node in nodes.items() if (node.unwatched_id or 0) > deployment.id}
+    runs = nailgun.get_task_runs(deployment, [MASTER_UID], [STAGE_TASKS[Stage.MAIN]]) if node_ids else ()
+    return node_ids if any(run.status == TaskStatus.PENDING for run in runs) else set()
+
+
 def _fetch_unwatched_rewrites(nailgun: NailgunClient, transaction: Transaction, node_ids: set[str]) -> list[TaskRun]:
     """Return the tasks that have replaced files on the nodes, if the transaction has ended without a ``pre`` stage."""
     if not node_ids or not transaction.is_real_deployment or transaction.is_running:

@@ -60,6 +60,8 @@ class NodeObservation(NamedTuple):
         is_new: The node has just been installed, so no task has read its files yet.
         was_wiped: An earlier Fuel deployment may have rewritten the files, and no sync restored the overrides
             afterward. The deployment tracker sets this field.
+        awaits_main_stage: The last deployment ended between the ``pre`` and ``main`` stages, so no service has read the
+            files that it rewrote in between. The deployment tracker sets this field.
         inputs: The result of ``equivalent_nodes.digest_inputs`` after the sync. Empty if the result is uncertain.
         restored_keys: The keys that the sync had to write again, although their overrides had not changed since the
             previous sync.
@@ -73,6 +75,7 @@ class NodeObservation(NamedTuple):
     inputs: frozenset[InputDigest] = frozenset()
     restored_keys: tuple[KeyObservation, ...] = ()
     expiries: frozenset[ExpiryForecast] = frozenset()
+    awaits_main_stage: bool = False
 
 
 class KeyTracker(Protocol):

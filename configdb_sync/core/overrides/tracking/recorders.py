@@ -17,7 +17,11 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
-from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
+from configdb_sync.core.overrides.tracking.fuel_history import (
+    find_first_usable_id,
+    find_nodes_awaiting_main_stage,
+    find_wiped_nodes,
+)
 from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
     KeyCheck,
@@ -121,8 +125,14 @@ class SyncTracker:
         watched = {node_id: node for node_id, node in nodes.items() if is_first_stage and node_id in seen_ids}
         changed = [entry for entry in observations if entry.node_id in watched or self._has_changes(entry, nodes)]
         if changed or watched:
-            since, wiped_ids = self._query_nailgun(watched)
-            changed = [entry._replace(was_wiped=entry.node_id in wiped_ids) for entry in changed]
+            restored = {
+                entry.node_id: nodes.get(entry.node_id, TrackedNode()) for entry in changed if entry.restored_keys
+            }
+            since, wiped_ids, awaiting_ids = self._query_nailgun(watched, restored if self.stage is None else {})
+            changed = [
+                entry._replace(was_wiped=entry.node_id in wiped_ids, awaits_main_stage=entry.node_id in awaiting_ids)
+                for entry in changed
+            ]
             self.tracker.record_sync(changed, self.stage, since, watched)
 
     def _has_changes(self, observation: NodeObservation, nodes: Mapping[str, TrackedNode]) -> bool:
@@ -130,21 +140,25 @@ class SyncTracker:
         # Use 0, which is never a real transaction ID, so that every key that the sync affects compares as changed.
         return add_sync(keys, observation, self.stage, since=0) != keys
 
-    def _query_nailgun(self, nodes: Mapping[str, TrackedNode]) -> tuple[int | None, Collection[str]]:
+    def _query_nailgun(
+        self, watched: Mapping[str, TrackedNode], restored: Mapping[str, TrackedNode]
+    ) -> tuple[int | None, Collection[str], Collection[str]]:
         """Query Nailgun's deployment history.
 
         Returns:
-            The ID of the first transaction that can deploy the synced values, or None if it is unknown, and the IDs of
-                the nodes whose files Fuel may have rewritten since their last sync.
+            The ID of the first transaction that can deploy the synced values, or None if it is unknown; the
+                ``watched`` nodes whose files Fuel may have rewritten since their last sync; and the ``restored`` nodes
+                whose last deployment ended before the ``main`` stage.
         """
         try:
             if self.nailgun is not None:
                 transactions = self.nailgun.list_transactions(self.tracker.environment_id)
-                wiped_ids = find_wiped_nodes(self.nailgun, transactions, nodes)
-                return find_first_usable_id(transactions, self.stage), wiped_ids
+                wiped_ids = find_wiped_nodes(self.nailgun, transactions, watched)
+                awaiting_ids = find_nodes_awaiting_main_stage(self.nailgun, transactions, restored)
+                return find_first_usable_id(transactions, self.stage), wiped_ids, awaiting_ids
         except ConfigDBSyncError as error:
             _LOG.warning(
                 "cannot read Nailgun's history, so the keys will not show as deployed until a later deployment: %s",
                 error,
             )
-        return None, nodes
+        return None, watched, ()

@@ -92,6 +92,8 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         current_keys = tuple(observed for observed in observation.keys if observed.digest != NO_OVERRIDE)
         keys, observation = (), observation._replace(keys=current_keys)
     old_keys = {entry.key: entry for entry in keys}
+    # This sync stands in for the `main` stage if a deployment has ended without it.
+    restoring_stage = Stage.MAIN if observation.awaits_main_stage else stage
     new_keys = []
     for observed in observation.keys:
         old = old_keys.get(observed.key)
@@ -100,7 +102,7 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         if old is not None and not observed.changed_sources <= old.data_sources:
             # A new node gets most of its files only after the `pre` stage, which has already tracked the key.
             old = replace(old, data_sources=old.data_sources | observed.changed_sources)
-        is_lost = _was_lost(observed, None if observation.was_wiped else stage)
+        is_lost = _was_lost(observed, None if observation.was_wiped else restoring_stage)
         if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
