@@ -186,7 +186,11 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
     show_escaped_lines(
         [
             f"Names:     {', '.join(details.node.aliases)}",
-            *(["Status:    missing (erased, or not found by the last full sync)"] if details.node.is_missing else []),
+            *(
+                ["Status:    missing (erased, or the last full sync did not find it)"]
+                if details.node.is_missing
+                else []
+            ),
             *(["Status:    removed (its data is kept until you run node forget)"] if details.node.is_removed else []),
             f"Roles:     {', '.join(details.node.roles) or 'none'}",
             f"Level:     {format_level_path(details.node.levels)}",

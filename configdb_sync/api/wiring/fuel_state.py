@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
-from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
 from configdb_sync.fuel.nailgun.node_list import is_undeployed, may_be_unfinished
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.lifecycle import (
     record_deletion,
     record_erased_nodes,
@@ -91,8 +91,8 @@ def check_plugin(session: Session, environment_id: int) -> None:
     If Nailgun does not respond, nothing changes (R8).
     """
     with suppress(ConfigDBSyncError), closing(session.open_database()) as database:
-        # Without overrides, a disabled plugin does no harm. Disabling it is then a step of the uninstallation.
-        has_overrides = DeploymentTracker(database, environment_id).has_overrides()
+        # Disabling the plugin is a step of the uninstallation, once the removal of all overrides has been deployed.
+        has_overrides = any(TrackedNodeStore(database, environment_id).count_keys())
         is_at_risk = has_overrides and _is_plugin_disabled(session, environment_id)
         store = FindingStore(database, session.clock)
         was_at_risk = any(finding.kind is FindingKind.PLUGIN_DISABLED for finding in store.list_open(environment_id))

@@ -219,7 +219,7 @@ def _advise_on_writers(paths: Sequence[str], roles: Collection[str] | None, read
     """Advise a new task order only if every file's writer is known and can run earlier. Otherwise, it may be a loop."""
     removal = "Remove the override, and run `configdb-sync deploy`"
     if reader_map is None or not all(reader_map.list_writers(path, roles) for path in paths):
-        return f"the key cannot be overridden for the tasks that follow that task, which was not identified. {removal}"
+        return f"the key cannot be overridden for the tasks that run later. The task is unknown. {removal}"
     for path in paths:
         if reason := describe_late_writers(reader_map, path, roles):
             return f"{reason}. {removal}"

@@ -162,6 +162,13 @@ def test_disabled_plugin_is_an_error_until_it_is_enabled(world: LifeCycle) -> No
     assert count_keys(world) == (0, 0, 2)
 
 
+def test_removal_cannot_be_deployed_while_the_plugin_is_disabled(world: LifeCycle) -> None:
+    world.fuel.nailgun.set_plugin(is_enabled=False)
+    assert world.cloud.cli("override", "clear", "--yes", "--sync").code == 0
+    notes = world.cloud.cli("status").err
+    assert ("the plugin is disabled" in notes, "configdb-sync deploy" in notes) == (True, False)
+
+
 def test_disabled_plugin_is_harmless_without_overrides(fuel: FuelCloud) -> None:
     fuel.nailgun.set_plugin(is_enabled=False)
     assert fuel.cloud.cli("watch").code == 0

@@ -139,7 +139,7 @@ def test_override_that_the_last_stage_restores_is_a_finding(fuel: FuelCloud, is_
         ((node_id, text),) = list_findings(fuel)
         assert node_id == late_id
         assert "plugins/detach.yaml" in text
-        assert "was not identified" in text
+        assert "The task is unknown" in text
     fuel.deploy()
     assert fuel.cloud.cli("watch").code == ExitCode.OK
 

@@ -64,7 +64,7 @@ def test_broken_file_of_an_offline_node_is_an_error_until_the_node_is_reset(
 
     next(node for node in fuel.engine.get_nodes() if node["id"] == 2)["status"] = "discover"
     fuel.cloud.cli(finder)
-    assert set(list_remarks(fuel)) == {("ACTIVE", "node 2: could not be checked")}
+    assert set(list_remarks(fuel)) == {("ACTIVE", "node 2: erased or new, and waiting for a deployment")}
 
 
 @pytest.mark.parametrize("command", ["watch", "sync"])

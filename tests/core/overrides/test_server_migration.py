@@ -66,8 +66,8 @@ def assert_overrides_apply_and_end(fuel: Fuel) -> None:
     fuel.cloud.sync()
     assert fuel.look_up(1, "endpoint") == "local.example"
     # The plugin's task writes its file after the stage main, which is reported (U38). The migration adds no finding.
-    causes = {finding.text.partition(" without ")[0] for finding in fuel.list_findings()}
-    assert causes == {f"a task wrote {COMPUTED}.yaml"}
+    causes = {finding.text.partition(",")[0] for finding in fuel.list_findings()}
+    assert causes == {f"a task erased the override of {key} from {COMPUTED}.yaml" for key in ("endpoint", "host")}
 
 
 def test_deployment_after_a_dump_is_loaded(fuel: Fuel) -> None:

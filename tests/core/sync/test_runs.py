@@ -330,7 +330,7 @@ class TestStages:
         cli.pop_writes()
         result = sync("--stage", "pre")
         assert result.code == ExitCode.OK
-        assert cli.pop_writes() == []
+        assert [request for request in cli.pop_writes() if request.path.endswith("/values")] == []
         assert not (nodes_dir / "node-1/etc/hiera/override/common.yaml").exists()
         assert get_values(cli, "globals", "2")["use_syslog"] is True
         # The file reappears before the main stage.

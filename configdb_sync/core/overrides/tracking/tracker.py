@@ -80,12 +80,6 @@ class DeploymentTracker:
         """Return all tracked keys as of the last refresh."""
         return {node_id: node.keys for node_id, node in self.load(with_inputs=False).items() if node.keys}
 
-    def has_overrides(self) -> bool:
-        """Return whether any node has an override, or waits for one. Erased nodes count, and removed nodes do not."""
-        removed_ids = RemovedNodeStore(self.database, self.environment_id).load()
-        nodes = (node for node_id, node in self.load_lazily().items() if node_id not in removed_ids)
-        return any(node.check.pending or any(not entry.is_removed for entry in node.keys) for node in nodes)
-
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
         """Return whether the stored key states still match ConfigDB.
 
