@@ -11,7 +11,6 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.wiring.fuel_state import check_nodes, check_plugin, is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
-from configdb_sync.api.wiring.rollout_history import forget_erased_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
@@ -26,7 +25,7 @@ from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
-from configdb_sync.operations.findings.model import describe_skipped_nodes
+from configdb_sync.operations.findings.model import ROLLOUT_KINDS, describe_skipped_nodes
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.export import StatusExport, build_export
 from configdb_sync.operations.status.history import StatusHistory
@@ -54,7 +53,7 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
                     deployments[synced_id] = refresh_deployments(session, synced_id)
         for synced_id in deployments:
             with log_tracking_errors():
-                forget_erased_nodes(session, registry.database, synced_id)
+                _forget_erased_rollouts(session, registry.database, synced_id)
                 check_interrupted_batch(session, registry.database, synced_id)
                 check_stages(session, synced_id)
         # Counting may find pending keys, such as those of an expired rule, so it precedes the status.
@@ -89,6 +88,17 @@ def decide_statuses(session: Session, history: StatusHistory, environment_id: in
     # A rollout that was killed could not record its own interruption.
     check_interrupted_batch(session, history.database, environment_id)
     return read_decision(history, environment_id).sources
+
+
+def _forget_erased_rollouts(session: Session, database: Database, environment_id: int) -> None:
+    """End the rollouts whose nodes Fuel has erased, so that the status does not ask the operator to finish them."""
+    open_findings = FindingStore(database, session.clock).list_open(environment_id)
+    has_history = any(finding.kind in ROLLOUT_KINDS for finding in open_findings)
+    if has_history and ErasedNodeStore(database, environment_id).load():
+        # Imported lazily, because the status rarely needs the rollout code.
+        from configdb_sync.api.wiring.rollout_history import forget_erased_nodes
+
+        forget_erased_nodes(session, database, environment_id)
 
 
 def _describe_skipped_nodes(database: Database, environment_id: int) -> str:

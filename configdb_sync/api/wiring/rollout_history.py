@@ -25,10 +25,9 @@ from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import UnknownNameError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import record_outages
-from configdb_sync.operations.findings.model import BLOCKED_KINDS, ROLLOUT_KINDS
+from configdb_sync.operations.findings.model import BLOCKED_KINDS
 from configdb_sync.operations.findings.store import FindingStore
 
 _POLL_SECONDS = 10.0
@@ -102,10 +101,6 @@ def review_history(
 
 def forget_erased_nodes(session: Session, database: Database, environment_id: int) -> None:
     """Delete the rollout history of erased nodes without contacting any node. Raises ``ConfigDBSyncError`` (U48)."""
-    open_findings = FindingStore(database, session.clock).list_open(environment_id)
-    has_history = any(finding.kind in ROLLOUT_KINDS for finding in open_findings)
-    if not has_history or not ErasedNodeStore(database, environment_id).load():
-        return
     if is_rollout_locked(database, session.state.path, environment_id, host=socket.gethostname(), clock=session.clock):
         return
     session = session.for_environment(environment_id, offline=True)
