@@ -61,11 +61,7 @@ _PROBE_SECONDS = "20"
 _INIT_FACT = re.compile(r"(?P<name>age|uptime|stopped) (?P<value>.+)")
 _NUMBER_AND_NAME = re.compile(r"(?P<number>[0-9]{1,20}) (?P<name>[ -~]{1,256})")
 _OSD = re.compile(r"osd\.(?P<id>[0-9]{1,10}) (?P<state>(up|down) (in|out)) (?P<up_from>[0-9]{1,10})")
-_PROBE_RESULT = re.compile(
-    r"listed (?P<kind>dhcp|router)"
-    r"|(?P<state>up|down|unknown) (?P<item>(api|bridge|database|dhcp|router|volume):\S{1,256})"
-    r"( (?P<reason>[ -~]{1,200}))?"
-)
+_PROBE_RESULT = re.compile(r"(?P<item>\S+) (?P<state>up|down|unknown|listed) (?P<name>\S{0,256}) (?P<reason>.{0,200})")
 _API_TABLE = json.dumps([api._asdict() for api in PROBED_APIS])
 _BACKEND = re.compile(r"[\w.:-]{1,256}", re.ASCII)
 _BACKEND_PROGRAMS = {
@@ -379,14 +375,16 @@ def _parse_mongodb(lines: list[str]) -> HealthSample:
 
 
 def _parse_probe_results(lines: list[str]) -> HealthSample:
-    results = match_lines(_PROBE_RESULT, [sanitize_line(line) for line in lines])
-    reasons = {result["item"]: result["reason"] for result in results if result["reason"]}
+    matches = match_lines(_PROBE_RESULT, [sanitize_line(line) for line in lines])
+    # A probe writes everything after the first field, so it can only fill in the "*" of the item that it was given.
+    results = [(match["item"].replace("*", match["name"]), match["state"], match["reason"]) for match in matches]
+    reasons = {item: reason for item, _, reason in results if reason}
     return HealthSample(
         # If two daemons have a backend of the same name, both must work.
-        {result["item"]: "" for result in results if result["state"] == "up" and result["item"] not in reasons},
-        frozenset(result["item"] for result in results if result["state"] == "down"),
+        {item: "" for item, state, _ in results if state == "up" and item not in reasons},
+        frozenset(item for item, state, _ in results if state == "down"),
         reasons=reasons,
-        listed_kinds=frozenset(result["kind"] for result in results if result["kind"]),
+        listed_kinds=frozenset(get_item_kind(item) for item, state, _ in results if state == "listed"),
     )
 
 

@@ -114,7 +114,7 @@ def test_api_that_does_not_refuse_the_credentials_is_not_healthy(shell: RootedSh
 
 
 def test_check_whose_items_are_all_down_is_not_reported_as_done() -> None:
-    assert parse(volumes="down volume:new its driver has failed to start").checked == ("services",)
+    assert parse(volumes="volume:* down new its driver has failed to start").checked == ("services",)
 
 
 def test_sample_has_the_ages_of_the_youngest_daemon_and_of_the_init_system(shell: RootedShell) -> None:
@@ -192,7 +192,7 @@ def test_agent_without_a_namespace_of_its_kind_is_idle(shell: RootedShell) -> No
 
 
 def test_check_without_an_item_is_not_reported_as_done() -> None:
-    assert parse(rabbitmq="0 nova-compute", networks="listed router").checked == ("services",)
+    assert parse(rabbitmq="0 nova-compute", networks="router:* listed * ").checked == ("services",)
 
 
 def test_no_module_is_imported_from_the_agents_working_directory(shell: RootedShell) -> None:

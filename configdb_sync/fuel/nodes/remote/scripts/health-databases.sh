@@ -1,3 +1,3 @@
 # Arguments: SECONDS PROGRAM...
-# Print "up database:PROGRAM" or "down database:PROGRAM REASON" for each running program that has MySQL credentials.
+# Report "database:PROGRAM" as up or down for each running program that has MySQL credentials.
 run_probes databases "$@"

@@ -1,11 +1,11 @@
 """Readiness probes, which verify that a node's running services actually work (U41, U43).
 
-This module runs on a node, under Python 2.7 or 3. Each probe is called by a ``health-NAME.sh`` script, which documents
-its output. The probes do not change anything or log in to OpenStack. ``docs/design/readiness.md`` explains their
-design.
+This module runs on a node, under Python 2.7 or 3. Each probe is called by a ``health-NAME.sh`` script. The probes do
+not change anything or log in to OpenStack. ``docs/design/readiness.md`` explains their design.
 
-Each probe runs in its own process. If it crashes or exceeds its time limit, its result is ``unknown ITEM REASON``, and
-the other probes are not affected.
+Each probe runs in its own process, and writes ``STATE NAME REASON`` lines to its own pipe. The main process prints them
+after the probe's item, as in ``router:* down ID its namespace is missing``, so no probe can report another's items. If
+a probe crashes or exceeds its time limit, its state is ``unknown``, and the other probes are not affected.
 
 Configuration files, logs and databases are read only in a child process that has permanently switched to the service's
 user. Reading them as root would be unsafe, because that user controls the files, and a database URL can make a client
@@ -70,9 +70,10 @@ LocalSocket = collections.namedtuple("LocalSocket", "address port state uid")
 NetworkNamespace = collections.namedtuple("NetworkNamespace", "interfaces udp_ports")
 
 Probe = collections.namedtuple("Probe", "item user run")
-"""A probe to run. ``run`` yields the output lines, after switching to the system user ``user`` unless that is None.
+"""A probe to run. ``run`` yields (state, name, reason) results, as the system user ``user`` unless that is None.
 
-``item`` is the health item to report if the probe fails. It ends in ``*`` if only the probe could list its items.
+``item`` is the health item that the results describe. It ends in ``*`` if only the probe can list its items, and each
+result's name then replaces the ``*``. A result about the probe as a whole has the name ``*``.
 """
 
 
@@ -185,7 +186,7 @@ def find_daemons(layout, programs):
 
 
 def probe_api(api, address):
-    """Send invalid credentials to an API, and yield a status line.
+    """Send invalid credentials to an API, and yield the result.
 
     An API must log in to Keystone before it can reject a token, so a rejection shows that its own credentials work.
     """
@@ -207,10 +208,10 @@ def probe_api(api, address):
     except (EnvironmentError, HTTPException):
         raise RefusalError("no response")
     if response.status == api["rejection"]:
-        yield "up api:" + api["name"]
+        yield "up", "*", ""
     else:
         state = "down" if response.status >= INTERNAL_SERVER_ERROR else "unknown"
-        yield "%s api:%s HTTP %d" % (state, api["name"], response.status)
+        yield state, "*", "HTTP %d" % response.status
 
 
 def plan_apis(layout, apis):
@@ -227,17 +228,17 @@ def plan_apis(layout, apis):
 
 
 def probe_databases(daemon, layout):
-    """Test a daemon's MySQL credentials and yield a status line. Yield nothing if it does not use MySQL."""
+    """Test a daemon's MySQL credentials and yield the result. Yield nothing if it does not use MySQL."""
     config = DaemonConfig(daemon, layout)
     sections = [name for name in ("database", "api_database") if config.get(name + "/connection").startswith("mysql")]
     try:
         for section in sections:
             config.query("SELECT 1", section)
     except RefusalError as error:
-        yield "down database:%s %s" % (daemon.program, error)
+        yield "down", "*", str(error)
         return
     if sections:
-        yield "up database:" + daemon.program
+        yield "up", "*", ""
 
 
 def plan_databases(layout, *programs):
@@ -247,16 +248,20 @@ def plan_databases(layout, *programs):
         yield Probe("database:" + daemon.program, get_service(daemon), run)
 
 
-def probe_routers(daemon, layout, namespaces):
-    """Yield status lines for the routers that Neutron has assigned to an L3 agent."""
-    config = DaemonConfig(daemon, layout)
+def probe_bridge(daemon, layout):
+    """Yield the result for an L3 agent's external bridge."""
     # If the external bridge is missing, the agent ignores all routers. Check the bridge separately, so that the problem
     # is also detected on a node that has no routers yet.
-    bridge = config.get("DEFAULT/external_network_bridge")
+    bridge = DaemonConfig(daemon, layout).get("DEFAULT/external_network_bridge")
     if bridge and bridge not in list_interfaces(layout):
-        yield "down bridge:external external_network_bridge is set to a bridge that does not exist"
+        yield "down", "*", "external_network_bridge is set to a bridge that does not exist"
     else:
-        yield "up bridge:external"
+        yield "up", "*", ""
+
+
+def probe_routers(daemon, layout, namespaces):
+    """Yield the results for the routers that Neutron has assigned to an L3 agent."""
+    config = DaemonConfig(daemon, layout)
     if config.get("DEFAULT/agent_mode") == "dvr":
         return  # Compute nodes cannot access the database, and their routers change as instances are added and removed.
 
@@ -267,34 +272,36 @@ def probe_routers(daemon, layout, namespaces):
         names = [name for name in ("qrouter-" + router_id, "snat-" + router_id) if name in namespaces]
         plugged = {interface.partition("-")[2] for name in names for interface in namespaces[name].interfaces}
         if not names:
-            yield "down router:%s its namespace is missing" % router_id
+            yield "down", router_id, "its namespace is missing"
         elif ports - plugged:
-            yield "down router:%s one of its interfaces is missing" % router_id
+            yield "down", router_id, "one of its interfaces is missing"
         else:
-            yield "up router:" + router_id
-    yield "listed router"
+            yield "up", router_id, ""
+    yield "listed", "*", ""
 
 
 def probe_dhcp_servers(daemon, layout, namespaces):
-    """Yield status lines for the networks that Neutron has assigned to a DHCP agent."""
+    """Yield the results for the networks that Neutron has assigned to a DHCP agent."""
     config = DaemonConfig(daemon, layout)
     for (network_id,) in config.query(NETWORKS_QUERY, host=config.host):
         namespace = namespaces.get("qdhcp-" + network_id)
         if namespace and namespace.udp_ports & DNSMASQ_PORTS:
-            yield "up dhcp:" + network_id
+            yield "up", network_id, ""
         else:
-            yield "down dhcp:%s dnsmasq is not running" % network_id
-    yield "listed dhcp"
+            yield "down", network_id, "dnsmasq is not running"
+    yield "listed", "*", ""
 
 
 def plan_networks(layout):
-    """Yield a probe for each Neutron L3 or DHCP agent."""
+    """Yield the probes for each Neutron L3 or DHCP agent."""
     probes = {"neutron-l3-agent": ("router:*", probe_routers), "neutron-dhcp-agent": ("dhcp:*", probe_dhcp_servers)}
     agents = find_daemons(layout, probes)
     namespaces = read_namespaces(layout) if agents else {}
     for agent in agents:
         item, function = probes[agent.program]
         yield Probe(item, "neutron", functools.partial(function, agent, layout, namespaces))
+        if agent.program == "neutron-l3-agent":
+            yield Probe("bridge:external", "neutron", functools.partial(probe_bridge, agent, layout))
 
 
 def list_failed_backends(daemon, log_paths):
@@ -312,7 +319,7 @@ def list_failed_backends(daemon, log_paths):
 
 
 def probe_backends(daemon, layout, log_paths):
-    """Yield status lines for the backends of a ``cinder-volume``."""
+    """Yield the results for the backends of a ``cinder-volume``."""
     config = DaemonConfig(daemon, layout)
     hosts = {}
     for name in config.get("DEFAULT/enabled_backends").replace(",", " ").split():
@@ -332,11 +339,11 @@ def probe_backends(daemon, layout, log_paths):
     failed_hosts = set(list_failed_backends(daemon, log_paths))
     for name, host in (hosts or {"DEFAULT": config.host}).items():
         if host in failed_hosts:
-            yield "down volume:%s its driver has failed to start" % name
+            yield "down", name, "its driver has failed to start"
         elif host in reporting_hosts:
-            yield "up volume:" + name
+            yield "up", name, ""
         else:
-            yield "unknown volume:%s no recent heartbeat" % name
+            yield "unknown", name, "no recent heartbeat"
 
 
 def plan_volumes(layout):
@@ -346,9 +353,9 @@ def plan_volumes(layout):
         yield Probe("volume:*", "cinder", functools.partial(probe_backends, daemon, layout, log_paths))
 
 
-def print_line(line):
-    """Print a line in a single write, so that concurrent probes do not mix their output."""
-    os.write(1, encode(line + "\n"))
+def print_line(*fields):
+    """Print fields as one line. It is not buffered, because a signal or ``os._exit`` would discard the buffer."""
+    os.write(1, b" ".join(map(encode, fields)) + b"\n")
 
 
 def run_probe(probe, seconds):
@@ -362,11 +369,12 @@ def run_probe(probe, seconds):
             os.initgroups(probe.user, account.pw_gid)
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
-        for line in probe.run():
-            print_line(line)
+        for state, name, reason in probe.run():
+            # A name comes from a database or a configuration file, and must not end its field or its line.
+            print_line(state, re.sub(r"\s", "?", name), reason)
     except (Exception, SystemExit) as error:
         reason = str(error) if isinstance(error, RefusalError) else "the probe failed with " + type(error).__name__
-        print_line("unknown %s %s" % (probe.item, reason))
+        print_line("unknown", "*", reason)
 
 
 def main():
@@ -387,13 +395,18 @@ def main():
         sys.exit(str(error))
     probes_by_pid = {}
     for probe in probes:
+        read_end, write_end = os.pipe()
         pid = os.fork()
         if not pid:
+            os.dup2(write_end, 1)
             run_probe(probe, max(1, int(deadline - time.time())))
             os._exit(0)
-        probes_by_pid[pid] = probe
-    for pid, probe in probes_by_pid.items():
+        os.close(write_end)  # Otherwise, the next probes would inherit it.
+        probes_by_pid[pid] = probe, os.fdopen(read_end, "rb")
+    for pid, (probe, output) in probes_by_pid.items():
+        for line in output:
+            print_line(probe.item, line.rstrip(b"\n"))
         status = os.waitpid(pid, 0)[1]
         if status:
             reason = "timed out" if os.WTERMSIG(status) == signal.SIGALRM else "crashed"
-            print_line("unknown %s the probe %s" % (probe.item, reason))
+            print_line(probe.item, "unknown", "*", "the probe " + reason)
