@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
     NO_OVERRIDE,
@@ -94,6 +94,9 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
     old_keys = {entry.key: entry for entry in keys}
     # This sync stands in for the `main` stage if a deployment has ended without it.
     restoring_stage = Stage.MAIN if observation.awaits_main_stage else stage
+    changed_keys = [
+        new.key for new in observation.keys if new.key not in old_keys or old_keys[new.key].digest != new.digest
+    ]
     new_keys = []
     for observed in observation.keys:
         old = old_keys.get(observed.key)
@@ -103,6 +106,8 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             # A new node gets most of its files only after the `pre` stage, which has already tracked the key.
             old = replace(old, data_sources=old.data_sources | observed.changed_sources)
         is_lost = _was_lost(observed, None if observation.was_wiped else restoring_stage)
+        if not observation.was_wiped and any(is_prefix(observed.key, key) for key in changed_keys):
+            is_lost = False  # A rule inside a raw override changes the file, but not the raw override's digest.
         if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
@@ -119,8 +124,8 @@ def mark_found_keys_as_read(old_keys: NodeKeys, new_keys: NodeKeys, observation:
     """Return ``new_keys``, updated for overrides that a sync unexpectedly found in the node's files.
 
     After the state database has been lost, the files may contain overrides that are not tracked. The node is probably
-    using these overrides. They are therefore marked as already read by Fuel tasks, so that a rollout does not block
-    them.
+    using these overrides. They are therefore marked as already read by Fuel tasks, so that a rollout does not take
+    them away.
     """
     unchanged = (observed for observed in observation.keys if not observed.changed_sources)
     found_keys = {observed.key for observed in unchanged if observed.fuel_digest is None and not observed.is_removed}
@@ -207,7 +212,7 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
 def _remember_values_in_use(entry: KeyDeployment, old: KeyDeployment) -> KeyDeployment:
     """Return ``entry`` with the digests of the values that the node is using, taken from ``old``.
 
-    The node keeps these values if the new value is blocked.
+    The node keeps these values if the new value is held.
     """
     return replace(entry, former_digest=old.deployed_digest, read_digests=old.used_digests - {old.deployed_digest})
 
@@ -289,7 +294,7 @@ def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
 def mark_untracked(entry: KeyDeployment) -> KeyDeployment:
     """Return ``entry`` after a sync that may have changed the key in the files, but could not record the change.
 
-    The values in use and the service options are kept, because a block or a revert may need them.
+    The values in use and the service options are kept, because a hold or a revert may need them.
     """
     return replace(reset_key(entry, entry.since), digest=NOT_WRITTEN, state=DeploymentState.UNKNOWN)
 
