@@ -226,11 +226,11 @@ class Environment:
         - On newly installed nodes, it makes the services load their overridden options. This can restart services, but
           never on a controller.
         - On existing nodes, Fuel may have deployed an override change that no rollout has verified. The method checks
-          the services on these nodes without restarting them. If a daemon is down, the change is blocked so that it is
+          the services on these nodes without restarting them. If a daemon is down, the change is held so that it is
           not deployed to more nodes.
         - Fuel may have restarted a daemon before an overridden option was written to its configuration file. The method
           marks the option as not deployed, because the daemon could be running with the wrong value.
-        - If Fuel has deployed a blocked change on a node that is now healthy, the method records that it has passed.
+        - If Fuel has deployed a held change on a node that is now healthy, the method records that it has passed.
 
         These steps are skipped while a rollout batch is running, or if an earlier rollout left an unfinished batch.
 
@@ -263,7 +263,7 @@ class Environment:
             node, role: Limit the rollout to these nodes or roles. By default, all nodes are considered.
             redeploy: Run all Fuel tasks on every node in the rollout. By default, if only service options have changed
                 on a node, they are written directly to its configuration files and no tasks run (U38).
-            retry: Try again to deploy changes that failed earlier. By default, a failed change is blocked until you
+            retry: Try again to deploy changes that failed earlier. By default, a failed change is held until you
                 correct the override (U39).
             batch: The number of nodes per batch, such as ``5`` or ``"20%"``. Two kinds of nodes are deployed first, and
                 this size does not apply to them: cluster members, such as controllers, and canary nodes, on which a

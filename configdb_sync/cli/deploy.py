@@ -216,7 +216,7 @@ class RolloutReportOutput(Struct, frozen=True):
     Each planned node appears in ``deployed``, ``rolled_back``, ``not_started`` or ``undeployed``. A node is in
     ``undeployed`` if its batch started but some of its keys were not deployed.
 
-    ``unfinished_keys`` and ``failed_values`` list changes that remain blocked until a rollout succeeds. To deploy the
+    ``unfinished_keys`` and ``failed_values`` list changes that stay held until a rollout succeeds. To deploy the
     ``unfinished_keys``, run ``deploy`` again. To deploy the ``failed_values``, you must also add ``--retry``.
 
     ``syncs`` contains the run IDs of the rollout's syncs.

@@ -59,8 +59,9 @@ from configdb_sync.cli.override_output import (
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.inventory.keys import parse_assignment
-from configdb_sync.core.overrides.blocking import FAILURE_HINT, UNFINISHED_CAUSE, UNFINISHED_HINT
+from configdb_sync.core.overrides.holds import FAILURE_HINT, UNFINISHED_HINT
 from configdb_sync.core.overrides.results import ChangeResult, OverrideOutput
+from configdb_sync.core.overrides.tracking.states import HELD
 from configdb_sync.core.overrides.validation import Secret
 from configdb_sync.core.overrides.warnings import CHANGED_LIST_HINT
 from configdb_sync.errors import SettingsError
@@ -83,14 +84,14 @@ def _format_value_cell(row: OverrideOutput) -> str:
 
 def _format_state_cell(row: OverrideOutput) -> str:
     """Return an override's state, or the number of nodes in each state if they differ."""
-    counts = Counter(group.state.value for group in row.states for _ in group.nodes)
+    counts = Counter(group.label for group in row.states for _ in group.nodes)
     if len(counts) > 1:
         return ", ".join(f"{count} {state}" for state, count in counts.most_common())
     return next(iter(counts), row.state)
 
 
 def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
-    """Yield the notes to print below the table, such as why a key is blocked or has not been deployed."""
+    """Yield the notes to print below the table, such as why a key is held or has not been deployed."""
     keys_by_note: dict[str, set[str]] = defaultdict(set)
     for row in rows:
         for group in row.states:
@@ -106,10 +107,10 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
         yield f"Fuel has changed a list that you override: {format_names(sorted(keys))}; {CHANGED_LIST_HINT}."
     for row in rows:
         for group in row.states:
-            if group.failed or group.cause == UNFINISHED_CAUSE:
+            if group.label == HELD:
                 key, hint = format_key(row.key), FAILURE_HINT if group.failed else UNFINISHED_HINT
                 subject = f"The removal of {key}" if row.kind == "removed" else f"{key} = {_format_value_cell(row)}"
-                yield f"{subject} is blocked on {format_node_ids(group.nodes)} by {group.cause}; {hint}."
+                yield f"{subject} is held on {format_node_ids(group.nodes)} by {group.cause}; {hint}."
     yield from dict.fromkeys(f"Warning: {warning}" for row in rows for warning in row.warnings)
 
 
@@ -280,7 +281,8 @@ def list_overrides(env: Environment, *, details: bool, show_secrets: bool, outpu
     """List rules and raw overrides, with their state.
 
     An override has a state on each node: pending (not yet in the node's files), synced (in the files), deployed
-    (applied by a deployment), shadowed (another value takes precedence) or blocked (cannot be applied).
+    (applied by a deployment), held (until a rollout reaches the node), shadowed (another value takes precedence) or
+    blocked (cannot be applied).
 
     A removed override remains in the list until its removal is deployed.
     """

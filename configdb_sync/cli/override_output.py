@@ -80,7 +80,7 @@ def sync_changed_nodes(env: Environment, result: ChangeResult) -> ExitCode:
 def _warn_about_fuel(result: ChangeResult) -> None:
     """Warn that Fuel's next deployment may apply the change without the checks that ``deploy`` performs.
 
-    The warning is not printed for a blocked change, because its ``value_changes`` is empty.
+    The warning is not printed for a held change, because its ``value_changes`` is empty.
     """
     if result.can_deploy and result.value_changes:
         show_escaped_lines([Note("Fuel's next deployment may apply this change without health checks.")])

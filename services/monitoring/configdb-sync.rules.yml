@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: In environment {{ $labels.environment }}, {{ $labels.details }}
           description: >-
-            Run `configdb-sync status` to see whether the value is blocked. Set a different value, or retry with
+            Run `configdb-sync status` to see whether the value is held. Set a different value, or retry with
             `configdb-sync deploy --retry --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncNotDeployed
         # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.

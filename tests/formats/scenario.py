@@ -23,16 +23,19 @@ from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.hold_editor import HoldEditor
+from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.rules import (
     ALL_NODES,
-    Attempt,
-    AttemptedLeaf,
-    AttemptedValue,
+    ChangedLeaf,
+    ChangedValue,
+    Copies,
+    FailedChange,
     Failure,
+    Hold,
     Rule,
     Scope,
-    StableOverrides,
 )
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange, UnverifiedKey
@@ -139,17 +142,21 @@ def _add_failed_value(run: Master) -> None:
     key, now = ("workers_max",), run.clock.now()
     fallback = Rule(scope=ALL_NODES, key=key, value=4, author="olga", created_at=now)
     values = (
-        AttemptedValue(key, "workers_max = 999", (AttemptedLeaf.build(key, 999),), None),
-        AttemptedValue(key, "the removal of workers_max", (), Scope("node", "9")),
+        ChangedValue(key, "workers_max = 999", (ChangedLeaf.build(key, 999),), None),
+        ChangedValue(key, "the removal of workers_max", (), Scope("node", "9")),
     )
     failure = Failure(node_ids=("2",), reason="down: nova-compute", time=now)
-    attempts = (Attempt(values=values, rollout_id="rollout", started_ids=("1",), failure=failure),)
-    stable = (StableOverrides(key=key, node_ids=("2",), rules=(fallback,), raw_digests=("0" * 16,)),)
-    request = AttemptRequest(
-        lambda editor: replace(editor.after, attempts=attempts, stable=stable), frozenset(key), failure_reason="failed"
-    )
+    change = FailedChange(values=values, failure=failure, node_ids=("2",), digests=frozenset({(key, "0" * 24)}))
+    # Node 9 does not exist, so its copies change no file.
+    copies = Copies(node_ids=("9",), rules=(fallback,), raw=(RawOverride(RawAddress("astute", (), key[0]), 3),))
+    hold = Hold(keys=(key,), copies=(Copies(), copies), free_ids=("1",), rollout_id="rollout")
+
+    def store(editor: HoldEditor) -> None:
+        editor.rule_set = replace(editor.rule_set, holds=(hold,), failures=(change,), rollout_values=values)
+
+    request = HoldRequest(store, frozenset(key), failure_reason="failed")
     with Workspace(run.cli.state, clock=run.clock) as workspace, open_editor(workspace.session, 1) as editor:
-        editor.change_attempts(request)
+        editor.change_holds(request)
 
 
 def _add_tenants(run: Master) -> None:

@@ -18,16 +18,17 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import open_tracker, track_changes
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_environment
-from configdb_sync.infrastructure.store.records import load_edited_keys
+from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
 
+_T = TypeVar("_T")
 _ViewT = TypeVar("_ViewT", bound=OverrideView)
 
 
@@ -43,7 +44,12 @@ def open_view(session: Session, environment_id: int) -> Iterator[OverrideView]:
 
 @contextmanager
 def open_editor(
-    session: Session, environment_id: int, *, dry_run: bool = False, with_readers: bool = False
+    session: Session,
+    environment_id: int,
+    *,
+    dry_run: bool = False,
+    with_readers: bool = False,
+    check_writable: Callable[[str], None] | None = None,
 ) -> Iterator[OverrideEditor]:
     """Acquire the environment lock that syncs use, and yield an editor for the environment's overrides.
 
@@ -51,6 +57,7 @@ def open_editor(
         dry_run: Do not acquire the lock, and do not allow the editor to write.
         with_readers: Make the editor check and report which Fuel tasks read each changed key. Nailgun is also queried,
             so that nodes that were removed from Fuel can be omitted from the result.
+        check_writable: See ``WriteAccess``. Only a caller that already holds the lock passes it.
 
     Raises:
         BusyError: The lock could not be acquired in time.
@@ -62,7 +69,8 @@ def open_editor(
         check_nodes(session, environment_id)
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
-        check_writable = None if dry_run else stack.enter_context(_lock_and_update_status(session, environment_id))
+        if not (dry_run or check_writable):
+            check_writable = stack.enter_context(_lock_and_update_status(session, environment_id))
         # List the data sources and nodes under the lock, because the previous lock holder may have added to them.
         storage = OverrideStorage.open(client, environment_id)
         create_editor = partial(
@@ -103,9 +111,16 @@ def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideSto
         session.masker,
         session.clock.now(),
         load_tracked=partial(_load_tracked, session, environment_id),
-        load_edited_keys=cache(partial(_load_edited_keys, session, environment_id)),
+        load_edited_keys=cache(partial(_read_node_state, load_edited_keys, session, environment_id)),
         is_tracker_current=partial(_is_tracker_current, session, storage),
+        load_versions=cache(partial(_load_versions, session, environment_id)),
+        load_written_values=cache(partial(_read_node_state, load_written_values, session, environment_id)),
     )
+
+
+def _load_versions(session: Session, environment_id: int) -> Mapping[int, bytes]:
+    with open_tracker(session, environment_id) as tracker:
+        return tracker.store.load_versions()
 
 
 def _load_tracked(session: Session, environment_id: int) -> Mapping[str, TrackedNode]:
@@ -118,9 +133,11 @@ def _is_tracker_current(session: Session, storage: OverrideStorage, now: datetim
         return tracker.is_current(storage.client, now)
 
 
-def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> set[KeyPath]:
+def _read_node_state(
+    read: Callable[[Database, int, str], _T], session: Session, environment_id: int, node_id: str
+) -> _T:
     with closing(session.open_database()) as database:
-        return load_edited_keys(database, environment_id, node_id)
+        return read(database, environment_id, node_id)
 
 
 @contextmanager

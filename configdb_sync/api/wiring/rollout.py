@@ -15,7 +15,7 @@ from configdb_sync.api.wiring.option_inspection import OptionChecker
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages, notify_fuel
-from configdb_sync.api.wiring.rollout_history import change_attempts, review_history
+from configdb_sync.api.wiring.rollout_history import change_holds, review_history
 from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider
@@ -41,8 +41,8 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, list_names
-from configdb_sync.core.overrides.attempts import AttemptEditor
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.hold_editor import HoldEditor
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
@@ -108,7 +108,7 @@ def parse_health_timeout(timeout: str | timedelta | None) -> float:
     if timeout is None:
         return MAX_WAIT_SECONDS
     span = timeout if isinstance(timeout, timedelta) else parse_duration(str(timeout), "`health_timeout`")
-    # A shorter timeout would block valid changes. It would not save time either, because the wait ends as soon as the
+    # A shorter timeout would reject valid changes. It would not save time either, because the wait ends as soon as the
     # services are healthy.
     if span.total_seconds() < MAX_WAIT_SECONDS:
         raise SettingsError(
@@ -208,10 +208,9 @@ def _record_findings_at_exit(session: Session, database: Database, environment_i
 
 def finish_new_nodes(session: Session, environment_id: int, source: str | Path) -> list[str]:
     """Check the nodes' services after a Fuel deployment. See ``Environment.finish_new_nodes`` for details."""
-    # Recompute the blocked changes, because the deployment may have added or removed the only nodes that a blocked
-    # change applies to.
+    # The deployment may have added or removed the only nodes that a held change applies to.
     with log_tracking_errors():
-        change_attempts(session, environment_id, AttemptRequest(AttemptEditor.update))
+        change_holds(session, environment_id, HoldRequest(HoldEditor.update))
     with closing(session.open_database()) as database:
         tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
         node_ids = set(tracker.pop_new_nodes())
@@ -248,7 +247,7 @@ def _check_nodes(
         journal,
         ServiceSupervisor(services),
         HealthMonitor(services, session.clock),
-        partial(change_attempts, session, environment_id),
+        partial(change_holds, session, environment_id),
     )
     with _lock_rollout(session, tracker.database, environment_id):
         # Check the existing nodes first, so that a change that broke them is not activated on new nodes.
@@ -301,7 +300,7 @@ def _open_target(
             option_check,
             ManualEditFinder(partial(_open_planning_run, checker), cache(load_masker)),
             open_view=partial(open_view, session, environment_id),
-            change_attempts=partial(change_attempts, session, environment_id),
+            change_holds=partial(change_holds, session, environment_id),
             refresh=partial(_refresh, session, finder, journal),
         )
 

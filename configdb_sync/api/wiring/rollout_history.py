@@ -16,8 +16,8 @@ from configdb_sync.core.deploy.history import RolloutHistory
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
-from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -27,32 +27,32 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import record_outages
-from configdb_sync.operations.findings.model import BLOCKED_KINDS
+from configdb_sync.operations.findings.model import HOLD_KINDS
 from configdb_sync.operations.findings.store import FindingStore
 
 _POLL_SECONDS = 10.0
 
 
-def change_attempts(session: Session, environment_id: int, request: AttemptRequest) -> BlockedChanges:
-    """Record a rollout event under the environment lock. See ``OverrideEditor.change_attempts``."""
+def change_holds(session: Session, environment_id: int, request: HoldRequest) -> HoldSummary:
+    """Record a rollout event under the environment lock. See ``OverrideEditor.change_holds``."""
     with open_view(session, environment_id) as view:
-        # Blocked changes are stored with the rules, in the bookkeeping data source. An environment without that data
-        # source has only raw overrides, and they cannot be blocked.
+        # Holds are stored with the rules, in the bookkeeping data source. An environment without that data source has
+        # only raw overrides, and they cannot be held.
         can_record = BOOKKEEPING_DATA_SOURCE in view.storage.definitions
-        if not can_record or not (request.keys or view.read_rules().attempts):
-            return NOTHING_BLOCKED
+        if not can_record or not (request.keys or view.read_rules().watched_keys):
+            return HoldSummary()
     with open_editor(session, environment_id) as editor:
-        return editor.change_attempts(request)
+        return editor.change_holds(request)
 
 
 def _open_history(session: Session, database: Database, environment_id: int) -> RolloutHistory:
     """Return an environment's rollout history. It locks the environment only if there is a change to store."""
 
-    def change_if_needed(request: AttemptRequest) -> None:
+    def change_if_needed(request: HoldRequest) -> None:
         with open_editor(session, environment_id, dry_run=True) as editor:
-            is_needed = bool(editor.read_rules().attempts) and editor.would_change_attempts(request)
+            is_needed = bool(editor.read_rules().watched_keys) and editor.would_change_holds(request)
         if is_needed:
-            change_attempts(session, environment_id, request)
+            change_holds(session, environment_id, request)
 
     tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
     return RolloutHistory(tracker, journal, change_if_needed)
@@ -69,8 +69,8 @@ def review_history(
     history, store = _open_history(session, database, environment_id), FindingStore(database, session.clock)
     tracker, journal = history.tracker, history.journal
     record_outages(store, journal)
-    is_blocked = any(finding.kind in BLOCKED_KINDS for finding in store.list_open(environment_id))
-    has_problem = is_blocked or journal.load().node_ids or tracker.list_unchecked()
+    is_held = any(finding.kind in HOLD_KINDS for finding in store.list_open(environment_id))
+    has_problem = is_held or journal.load().node_ids or tracker.list_unchecked()
     host, clock = socket.gethostname(), session.clock
     if not has_problem or is_rollout_locked(database, session.state.path, environment_id, host=host, clock=clock):
         return
@@ -94,7 +94,7 @@ def review_history(
         if due:
             UnverifiedChangeChecker(tracker, journal, health).record_outages(due)
         record_outages(store, journal)
-        if is_blocked:
+        if is_held:
             tracker.refresh(nailgun, journal.find_own_transaction)
             history.confirm_deployed(nodes, health)
 
@@ -124,7 +124,7 @@ def forget_reinstalled_nodes(session: Session, run: Run) -> None:
     except UnknownNameError:
         return  # The first sync has not created the environment yet.
     named_ids = history.journal.load().node_ids | _list_named_nodes(rule_set)
-    if not (named_ids or rule_set.attempts):
+    if not (named_ids or rule_set.holds):
         return
     # A single deployed node shows that the environment was not reset, so normally most nodes need not be read.
     node_ids = list(run.nodes.list_ids())
@@ -139,8 +139,8 @@ def forget_reinstalled_nodes(session: Session, run: Run) -> None:
 
 
 def _list_named_nodes(rule_set: RuleSet) -> set[str]:
-    started_ids = {node_id for attempt in rule_set.attempts for node_id in attempt.started_ids}
-    return started_ids.union(node_id for entry in rule_set.stable for node_id in entry.node_ids)
+    free_ids = {node_id for hold in rule_set.holds for node_id in hold.free_ids}
+    return free_ids.union(node_id for hold in rule_set.holds for copies in hold.copies for node_id in copies.node_ids)
 
 
 def _find_erased_nodes(run: Run, node_ids: Collection[str]) -> set[str]:

@@ -14,6 +14,7 @@ from typing import Any
 
 from configdb_sync.api.wiring.fuel_state import check_plugin
 from configdb_sync.api.wiring.node_selection import select_node_ids
+from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
@@ -27,6 +28,8 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.inventory.selection import Selection
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.hold_editor import HoldEditor
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -163,7 +166,13 @@ def open_run(
                 options.stage,
                 node_source.nailgun,
             ),
+            update_holds=partial(_update_holds, session, options.environment),
         )
+
+
+def _update_holds(session: Session, environment_id: int, check_writable: Callable[[str], None]) -> None:
+    with open_editor(session, environment_id, check_writable=check_writable) as editor:
+        editor.change_holds(HoldRequest(HoldEditor.update))
 
 
 def _fetch_secret_fields(node_source: NodeSource) -> set[KeyPath]:

@@ -14,8 +14,8 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import store_status, update_status
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.editor import WriteAccess
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import ChangeTracker, log_tracking_errors
@@ -23,7 +23,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.operations.findings.lifecycle import record_blocked_changes, record_deployments, record_edited_values
+from configdb_sync.operations.findings.lifecycle import record_deployments, record_edited_values, record_held_changes
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
@@ -77,12 +77,12 @@ def track_changes(
     """Yield a ``WriteAccess`` object that keeps the key states up to date while overrides are edited.
 
     Each override change immediately updates the stored numbers of pending, synced and deployed keys. The findings about
-    blocked changes are updated too. The caller must hold the environment lock.
+    held changes are updated too. The caller must hold the environment lock.
     """
 
-    def record_blocked(blocked: BlockedChanges) -> None:
+    def record_held(held: HoldSummary) -> None:
         with log_tracking_errors():
-            record_blocked_changes(FindingStore(tracker.database, session.clock), tracker.environment_id, blocked)
+            record_held_changes(FindingStore(tracker.database, session.clock), tracker.environment_id, held)
 
     def record_values(files: Collection[tuple[str, str]]) -> None:
         with log_tracking_errors():
@@ -91,7 +91,7 @@ def track_changes(
     with open_tracker(session, storage.environment_id) as tracker:
         changes = ChangeTracker(tracker)
         with changes.keep_counts_valid(storage.client, session.run_id, is_new_run=session.is_new_run):
-            yield WriteAccess(check_writable, changes.record, record_blocked, record_values)
+            yield WriteAccess(check_writable, changes.record, record_held, record_values)
 
 
 def track_replaced_files(session: Session, environment_id: int, files: Collection[tuple[str | None, str]]) -> None:

@@ -19,7 +19,7 @@ def finish_nodes(env: Environment) -> None:
     controllers, the command restarts the services and checks their health.
 
     An existing node is checked only if Fuel deployed an override change to it before `configdb-sync deploy` had
-    verified the change. If a daemon is down on such a node, the change is blocked so that it is not deployed to more
+    verified the change. If a daemon is down on such a node, the change is held so that it is not deployed to more
     nodes.
     """
     if node_ids := env.finish_new_nodes():

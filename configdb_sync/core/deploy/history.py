@@ -1,6 +1,6 @@
 """Update the record of earlier rollouts after Fuel has reinstalled or deployed nodes (U39).
 
-The *rollout history* consists of the rollout journal, the recorded attempts and the unverified changes.
+The *rollout history* consists of the rollout journal, the holds, the failed values and the unverified changes.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from functools import cache
 
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nailgun.model import NailgunNode
 from configdb_sync.fuel.nailgun.node_list import READY, is_undeployed
@@ -21,12 +21,12 @@ from configdb_sync.fuel.nailgun.node_list import READY, is_undeployed
 class RolloutHistory:
     """The rollout history of one environment. Its methods may raise ``ConfigDBSyncError``.
 
-    The ``change_attempts`` callback updates the stored record of blocked changes, as in ``RolloutTarget``.
+    The ``change_holds`` callback updates the holds, as in ``RolloutTarget``.
     """
 
     tracker: DeploymentTracker
     journal: RolloutJournal
-    change_attempts: Callable[[AttemptRequest], object]
+    change_holds: Callable[[HoldRequest], object]
 
     def forget_reinstalled(self, nodes: Sequence[NailgunNode], erased_ids: Collection[str] = ()) -> None:
         """Delete the history of the nodes that are not deployed, for example after Reset Environment.
@@ -42,8 +42,8 @@ class RolloutHistory:
         entry = self.journal.load()
         self.journal.replace(entry, entry.select(deployed_ids))
         self.tracker.record_unverified(dict.fromkeys(reinstalled_ids))
-        self.change_attempts(
-            AttemptRequest(lambda editor: editor.forget(reinstalled_ids, has_deployed_nodes=bool(deployed_ids)))
+        self.change_holds(
+            HoldRequest(lambda editor: editor.forget(reinstalled_ids, has_deployed_nodes=bool(deployed_ids)))
         )
 
     def confirm_deployed(self, nodes: Sequence[NailgunNode], health: HealthMonitor) -> None:
@@ -54,4 +54,4 @@ class RolloutHistory:
         ready_ids = {node.uid for node in nodes if node.status == READY and node.online}
         healthy_ids = ready_ids - self.tracker.list_unchecked().keys() - self.journal.load().node_ids
         has_recovered = cache(health.passes_probes)
-        self.change_attempts(AttemptRequest(lambda editor: editor.confirm(healthy_ids, has_recovered)))
+        self.change_holds(HoldRequest(lambda editor: editor.confirm(healthy_ids, has_recovered)))

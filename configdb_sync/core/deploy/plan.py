@@ -6,7 +6,6 @@ import math
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
@@ -47,18 +46,6 @@ class BatchSize(NamedTuple):
         return max(1, math.ceil(node_count * self.number / 100)) if self.is_percentage else self.number
 
 
-class Admission(Enum):
-    """Selects which blocked changes a plan includes (U39).
-
-    A change is blocked if an earlier rollout of it failed or did not finish.
-    """
-
-    NONE = auto()
-    UNFINISHED = auto()
-    """Include the blocked changes that have not failed, or that were corrected after failing."""
-    ALL = auto()
-
-
 @dataclass(frozen=True)
 class PlanOptions:
     """The options that control rollout planning. See ``Environment.plan_rollout``."""
@@ -68,13 +55,6 @@ class PlanOptions:
     together: frozenset[ClusterKind] = frozenset()
     is_redeployment: bool = False
     is_retry: bool = False
-
-    @property
-    def admission(self) -> Admission:
-        """Which blocked changes to deploy. A noop run excludes them all, because it performs no health checks."""
-        if self.is_noop:
-            return Admission.NONE
-        return Admission.ALL if self.is_retry else Admission.UNFINISHED
 
     @property
     def allows_direct(self) -> bool:
@@ -241,7 +221,7 @@ class NodeChanges:
         unused_options: The changed options that no running daemon uses, although their configuration file exists on the
             node.
         idle_agents: The Neutron agents in ``restarts`` that cannot be checked because they host no router or network.
-        failures: The values that are blocked on the node because they failed in an earlier rollout. Only a retry
+        failures: The values that are held on the node because they failed in an earlier rollout. Only a retry
             deploys them.
         has_failed_value_in_files: Whether a sync is needed to remove a failed value from the Hiera files.
         values: The old and new values of ``keys``, if requested.
@@ -346,7 +326,7 @@ class RolloutPlan(NoTruthValue):
         errors: The reasons why the plan must not be executed.
         task_reasons: The reason why a node with changed service options must run Fuel tasks, by node ID.
         listed_options: Maps each multi-valued option to the ID of one node on which it is set.
-        failures: The failed values that are blocked on the selected nodes (U39). Only a retry deploys them.
+        failures: The failed values that are held on the selected nodes (U39). Only a retry deploys them.
         repair_ids: The nodes whose deployment counts as a repair (see ``SavedChanges.check``). Normally, these are the
             planned nodes whose last deployment failed. If the operator selected specific nodes and one of them has
             failed, all planned nodes count.

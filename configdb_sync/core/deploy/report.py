@@ -16,8 +16,8 @@ from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
-from configdb_sync.core.overrides.blocking import FAILURE_HINT
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
+from configdb_sync.core.overrides.holds import FAILURE_HINT
 from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
@@ -248,7 +248,7 @@ class RolloutReport(NoTruthValue):
         has_open_batch: Whether a batch is unfinished, so that the next rollout must start with it.
         has_started: Whether any node was processed, even if only to finish an earlier rollout.
         failures: The values that failed in this rollout, including unsuccessful retries (U39).
-        unfinished_keys: The keys that are blocked because their rollout has not finished. The next ``deploy`` includes
+        unfinished_keys: The keys that are held because their rollout has not finished. The next ``deploy`` includes
             them without needing ``--retry`` (U39).
     """
 
@@ -281,7 +281,7 @@ class RolloutReport(NoTruthValue):
 
     @property
     def stopped_values(self) -> list[FailedValue]:
-        """The failed values that are currently blocked on any node, including failures from earlier rollouts."""
+        """The failed values that are currently held on any node, including failures from earlier rollouts."""
         earlier = () if self.plan.is_retry else self.plan.failures
         return list(dict.fromkeys([*earlier, *self.failures]))
 

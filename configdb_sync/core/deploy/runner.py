@@ -3,9 +3,9 @@
 A rollout finishes any interrupted batch, builds a plan and asks for confirmation. It then syncs, runs and checks each
 batch in turn. A batch either runs Fuel tasks (``task_batches``) or only writes service options (``direct_batches``).
 
-Before the first batch, the change is blocked so that no node can receive it early. It is unblocked on each node when
-that node's batch starts (see ``admission``). The rollout journal records only the current batch. After an interruption,
-a new plan determines the remaining work.
+Before the first batch, the change is held so that no node can receive it early. Each node is freed when its batch
+starts (see ``admission``). The rollout journal records only the current batch. After an interruption, a new plan
+determines the remaining work.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.execute.admission import (
     admit_batch,
-    begin_attempt,
-    block_failed_unverified,
     check_retry,
-    end_attempt,
+    end_hold,
+    hold_failed_unverified,
+    hold_plan,
     remove_from_files,
 )
 from configdb_sync.core.deploy.execute.direct_batches import finish_direct, restore_leftovers, resume_direct
@@ -66,7 +66,7 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
             raise
         rollout.add_errors(error.detach())
     if not rollout.report.plan.is_noop and (rollout.has_started or not rollout.report.is_declined):
-        end_attempt(rollout)
+        end_hold(rollout)
     return _complete_report(rollout)
 
 
@@ -110,7 +110,7 @@ def _deploy(rollout: Rollout) -> None:
     if not _confirm_plan(rollout, plan, saved_warnings):
         return
     _check_no_new_unverified(rollout)
-    begin_attempt(rollout, plan)
+    hold_plan(rollout, plan)
     # Sync each later batch only when it starts, so that its files remain unchanged if an earlier batch fails.
     first_ids = plan.first_ids
     unsynced_ids = rollout.sync_nodes(sorted(first_ids, key=natural_sort_key))
@@ -121,10 +121,10 @@ def _deploy(rollout: Rollout) -> None:
         return
     _check_no_new_unverified(rollout)
     if has_grown or not plan.first_ids <= first_ids:
-        begin_attempt(rollout, plan)
+        hold_plan(rollout, plan)
     left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
     rollout.report = replace(rollout.report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
-    _record_settled_keys(rollout, first_ids.difference(unsynced_ids))
+    _record_settled_keys(rollout, first_ids.difference(unsynced_ids, plan.keys))
     _run_batches(rollout, first_ids, unsynced_ids)
 
 
@@ -137,7 +137,11 @@ def _add_health_warnings(rollout: Rollout, plan: RolloutPlan) -> RolloutPlan:
 
 
 def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
-    """On the synced nodes, mark keys as deployed if the daemons already run with their values."""
+    """On the synced nodes, mark keys as deployed if the daemons already run with their values.
+
+    On a node with a batch, this must wait until the batch has passed. For example, an option that moves from its own
+    rule into a mapping would otherwise seem to be in neither, and a hold would drop it.
+    """
     plan = rollout.report.plan
     settled = plan.settled.select(synced_ids)
     if settled.keys:
@@ -149,13 +153,14 @@ def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
 
 def _finish_earlier_rollout(rollout: Rollout) -> None:
     """Finish any interrupted batch and recheck recorded outages, so that the new plan reflects the current state."""
-    history = RolloutHistory(rollout.tracker, rollout.transactions.journal, rollout.target.change_attempts)
+    history = RolloutHistory(rollout.tracker, rollout.transactions.journal, rollout.target.change_holds)
     nodes = rollout.transactions.list_nodes()
     history.forget_reinstalled(nodes)
     entry = rollout.transactions.journal.load()
     if entry.open_batch is not None:
         _finish(rollout, entry.open_batch, is_resumed=True)
-        end_attempt(rollout, is_final=False)
+    # A killed rollout has not ended its hold, and a failed value may have come back since the last sync.
+    end_hold(rollout, is_final=False)
     if entry.stopped_services:
         is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
@@ -179,8 +184,8 @@ def _check_unverified_changes(rollout: Rollout) -> None:
         elif selected_ids is None or node_id in selected_ids:
             checked[node_id] = change
     checker = UnverifiedChangeChecker(rollout.tracker, transactions.journal, rollout.health)
-    block_failed_unverified(checker, unchecked, rollout.target.change_attempts)
-    # A daemon that passed its first check may have been stopped on purpose since, so do not block any change for it.
+    hold_failed_unverified(checker, unchecked, rollout.target.change_holds)
+    # A daemon that passed its first check may have been stopped on purpose since, so do not hold any change for it.
     checker.record_outages(checked)
     remaining = rollout.tracker.list_unverified()
     rollout.known_unverified = {
@@ -227,8 +232,8 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
                 f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
                 hint="see `configdb-sync plan` for the cause, or use `node` to select only the other nodes",
             )
-        _record_settled_keys(rollout, batch.node_ids)
         _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
+        _record_settled_keys(rollout, batch.keys.keys() & rollout.report.deployed_ids)
         if rollout.report.errors or _is_value_untested(rollout, batch, plan.batches[number:]):
             return
 

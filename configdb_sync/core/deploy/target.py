@@ -9,15 +9,15 @@ from functools import partial
 
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
-from configdb_sync.core.deploy.plan import Admission, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.plan import NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.edited_files import ManualEditFinder
 from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import add_health_warnings
 from configdb_sync.core.deploy.show.revert_instructions import find_causes
-from configdb_sync.core.overrides.blocking import BlockedChanges
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import BusError
@@ -39,7 +39,7 @@ class RolloutSelection:
     option_check: PlanOptionCheck
     edit_finder: ManualEditFinder
     open_view: Callable[[], AbstractContextManager[OverrideView]]
-    change_attempts: Callable[[AttemptRequest], BlockedChanges]
+    change_holds: Callable[[HoldRequest], HoldSummary]
     refresh: Callable[[], None]
 
     def preview(self) -> RolloutPlan:
@@ -54,9 +54,7 @@ class RolloutSelection:
 
     def plan(self, *, use_representatives: bool = False) -> RolloutPlan:
         """Return a rollout plan for the changes that are not deployed yet."""
-        nodes = self._find_changes(
-            None, self.options.admission, with_values=True, use_representatives=use_representatives
-        )
+        nodes = self._find_changes(None, self.options, with_values=True, use_representatives=use_representatives)
         environment_id = self.finder.tracker.environment_id
         build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
         plan = self.option_check.plan(list(nodes.values()), build, self.options)
@@ -65,17 +63,17 @@ class RolloutSelection:
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         """Return the undeployed changes of the given nodes, by node ID.
 
-        Changes that are blocked on a node are omitted. For example, a change that failed earlier is included only after
-        a retry has unblocked it for the node's batch.
+        Changes that are held on a node are omitted. For example, a change that failed earlier is included only after
+        a retry has freed the node's batch.
         """
-        nodes = self._find_changes(node_ids, replace(self.options, is_retry=False).admission)
+        nodes = self._find_changes(node_ids, replace(self.options, is_retry=False))
         return {
             node_id: replace(self.option_check.hide_skipped_keys(changes), edits=self.edit_finder.get_edits(node_id))
             for node_id, changes in nodes.items()
         }
 
     def _find_changes(
-        self, node_ids: Collection[str] | None, admission: Admission, **options: bool
+        self, node_ids: Collection[str] | None, options: PlanOptions, **flags: bool
     ) -> Mapping[str, NodeChanges]:
         with self.open_view() as view:
             if self.transactions is None:
@@ -86,7 +84,7 @@ class RolloutSelection:
                 conditions = self.transactions.find_conditions()
             if node_ids is not None:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            nodes = self.finder.find(view, conditions, admission=admission, **options)
+            nodes = self.finder.find(view, conditions, options=options, **flags)
             return {changes.node.id: changes for changes in nodes}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:

@@ -12,9 +12,9 @@ from configdb_sync.configdb.client.changes import iter_version_contents
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import replace_value
-from configdb_sync.core.overrides.attempts import ROLLOUT_ACTIONS
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.hold_editor import ROLLOUT_ACTIONS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
 from configdb_sync.core.overrides.rules import MAX_HISTORY, ArchivedChange, BlockChange, Change, Rule, RuleSet
@@ -48,7 +48,7 @@ def find_change(rule_set: RuleSet, changes: Iterable[Change], revision: int | No
 
 
 def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: int | None) -> Change:
-    """Like ``find_change``, but exclude rollout results. A failed value is unblocked by a retry, not by an undo."""
+    """Like ``find_change``, but exclude rollout results. A failed value is released by a retry, not by an undo."""
     if revision is None:
         changes = (change for change in reversed(rule_set.history) if change.action not in ROLLOUT_ACTIONS)
         return find_change(rule_set, changes, None)

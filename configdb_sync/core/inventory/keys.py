@@ -67,6 +67,11 @@ def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
     return is_prefix(first, second) or is_prefix(second, first)
 
 
+def overlaps_any(path: KeyPath, others: Iterable[KeyPath]) -> bool:
+    """Return whether ``path`` overlaps one of ``others``."""
+    return any(is_overlapping(path, other) for other in others)
+
+
 def get_value(data: JsonOrAbsent, path: KeyPath) -> JsonOrAbsent:
     """Return the value at ``path``, or ``ABSENT`` if there is none. A path cannot index into a list."""
     for segment in path:

@@ -10,8 +10,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 
-from configdb_sync.core.overrides.blocking import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.effects import compute_state
+from configdb_sync.core.overrides.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.rendering import Rendering, find_conflicts, find_target_sources
 from configdb_sync.core.overrides.rules import Rule, RuleSet
 from configdb_sync.core.overrides.tracking.states import State
@@ -20,20 +20,22 @@ _LOG = logging.getLogger(__name__)
 
 
 def log_rule_outcomes(rendering: Rendering, rule_set: RuleSet) -> None:
-    """Log whether each active rule on a node is applied, blocked or shadowed.
+    """Log whether each active rule on a node is applied, held, blocked or shadowed.
 
     ``rendering`` must have been computed from ``rule_set``.
     """
     if not _LOG.isEnabledFor(logging.DEBUG):
         return
     names = {rule: f"rule {number} for {rule.scope}" for number, rule in enumerate(rule_set.rules, 1)}
-    names = {rule: f"a former rule for {rule.scope}" for rule in rule_set.stable_rules} | names
+    names = {rule: f"a former rule for {rule.scope}" for rule in rule_set.held_rules} | names
     for rule in rendering.rules:
         _LOG.debug("node %s: %s is %s", rendering.data.node.id, names[rule], _describe_outcome(rendering, rule, names))
 
 
 def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
     state = compute_state(rendering, rule)
+    if state.is_held:
+        return f"held by {'a failed deployment of its value' if state.has_failed else UNFINISHED_CAUSE}"
     if state.state is State.BLOCKED:
         return f"blocked by {_describe_obstacle(rendering, rule, names)}"
     if isinstance(state.winner, Rule):
@@ -44,8 +46,6 @@ def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str
 
 
 def _describe_obstacle(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
-    if rule in rendering.stopped:
-        return "a failed deployment of its value" if rendering.stopped[rule].needs_retry else UNFINISHED_CAUSE
     for raw in rendering.data.raw:
         if raw.address.key == rule.key[0] and raw.address.levels == rendering.data.node.levels:
             return f"a raw override {raw.address.location}"

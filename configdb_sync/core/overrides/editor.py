@@ -1,6 +1,6 @@
 """Change override rules: validate them, store them with a history entry, and render them (U17, U25, U32).
 
-The editor also stores rollout attempts, which block a change until its rollout succeeds. See the ``attempts`` module.
+The editor also stores the holds, which keep a change from the nodes that its rollout has not reached.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides import validation
-from configdb_sync.core.overrides.attempts import FAILURE_ACTION, AttemptEditor
-from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.hold_editor import FAILURE_ACTION, HoldEditor
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.mapping_warnings import find_rule_mapping_warnings
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
@@ -93,18 +93,18 @@ class ChangeRequest:
 
 
 @dataclass(frozen=True)
-class AttemptRequest:
+class HoldRequest:
     """A rollout event, such as the start or failure of a batch, to record in the rules document (U39).
 
     Attributes:
-        edit: A function that returns the rule set after the event. It is called again after a concurrent change.
-        keys: The top-level keys that the event affects. The keys of the stored attempts are always included.
+        edit: A function that applies the event. It is called again after a concurrent change.
+        keys: The top-level keys that the event affects. ``RuleSet.watched_keys`` are always included.
         node_ids: The nodes that the event affects, or None for all nodes.
         failure_reason: The reason to record in the history if the event is a failure. Other events are not recorded in
             the history.
     """
 
-    edit: Callable[[AttemptEditor], RuleSet]
+    edit: Callable[[HoldEditor], None]
     keys: frozenset[str] = frozenset()
     node_ids: Collection[str] | None = None
     failure_reason: str | None = None
@@ -118,14 +118,14 @@ class _PlannedChange(NamedTuple):
         node_data: The nodes to render.
         keys: The top-level keys to render, or None for all keys.
         result: The preview of the change.
-        blocked: The changes that will be blocked afterward, or None if no rollout attempt is affected.
+        held: The changes that will be held afterward, or None if no hold or failed value is affected.
     """
 
     rule_set: RuleSet
     node_data: Sequence[NodeData]
     keys: Collection[str] | None
     result: ChangeResult
-    blocked: BlockedChanges | None
+    held: HoldSummary | None
 
 
 class WriteAccess(NamedTuple):
@@ -135,13 +135,13 @@ class WriteAccess(NamedTuple):
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
             was lost or the tenant registry forbids it.
         record_nodes: See ``ChangeTracker.record``.
-        record_blocked: Called with all changes that are blocked on any node, whenever that set may have changed.
+        record_held: Called with all changes that are held on any node, whenever that set may have changed.
         record_values: Called with the ``(node ID, data source)`` pairs whose uploaded values were edited in ConfigDB.
     """
 
     check_writable: Callable[[str], None]
     record_nodes: Callable[[Mapping[str, ChangedNode], Collection[str] | None, bool], None]
-    record_blocked: Callable[[BlockedChanges], None]
+    record_held: Callable[[HoldSummary], None]
     record_values: Callable[[Collection[tuple[str, str]]], None] = lambda _files: None
 
 
@@ -206,8 +206,8 @@ class OverrideEditor(OverrideView):
                 _LOG.debug("someone else has changed the rules; starting again")
                 continue
             failpoints.hit("rules-written")
-            if plan.blocked is not None:
-                self._require_access().record_blocked(plan.blocked)
+            if plan.held is not None:
+                self._require_access().record_held(plan.held)
             # The change is now committed. If a node cannot be rendered, the error is reported and the next sync repairs
             # the node.
             with LargeBlockCache().activate():
@@ -215,10 +215,10 @@ class OverrideEditor(OverrideView):
             return replace(plan.result, errors=errors)
         raise _build_contention_error()
 
-    def change_attempts(self, request: AttemptRequest) -> BlockedChanges:
+    def change_holds(self, request: HoldRequest) -> HoldSummary:
         """Record a rollout event, such as the start or failure of a batch (U39).
 
-        The overrides of the affected nodes are rendered again. Returns the changes that are now blocked on those nodes.
+        The overrides of the affected nodes are rendered again. Returns the changes that are now held on those nodes.
 
         A failure to render a node is only logged, because every sync renders the node again before writing its files.
 
@@ -230,10 +230,11 @@ class OverrideEditor(OverrideView):
         for _ in range(_MAX_TRIES):
             document, etag = self.storage.read_rules_document()
             current = self._check_rules_not_lost(RuleSet.from_document(document))
-            keys = request.keys | _list_attempted_keys(current)
+            keys = request.keys | current.watched_keys
             node_data = list(self.read_nodes(nodes, keys))
-            attempt_editor = self._build_attempt_editor(current, current, node_data)
-            rule_set = request.edit(attempt_editor)
+            hold_editor = self._build_hold_editor(current, node_data)
+            request.edit(hold_editor)
+            rule_set = hold_editor.rule_set
             if not rule_set.is_same_version(current):
                 if request.failure_reason:
                     entry = ChangeRequest(FAILURE_ACTION, lambda rules: rules.rules, request.failure_reason)
@@ -244,17 +245,19 @@ class OverrideEditor(OverrideView):
                     continue
                 for error in self._render_and_store_nodes(node_data, rule_set, keys):
                     _LOG.warning("the effective data in ConfigDB is outdated until the next sync: %s", error)
-            blocked = attempt_editor.summarize(rule_set)
+            held = hold_editor.summarize()
             if request.node_ids is None:
-                self._require_access().record_blocked(blocked)
-            return blocked
+                self._require_access().record_held(held)
+            return held
         raise _build_contention_error()
 
-    def would_change_attempts(self, request: AttemptRequest) -> bool:
-        """Return whether ``change_attempts`` would store anything. This also works in a dry run."""
+    def would_change_holds(self, request: HoldRequest) -> bool:
+        """Return whether ``change_holds`` would store anything. This also works in a dry run."""
         current = self.read_rules()
-        node_data = list(self.read_nodes(self.inventory.nodes, request.keys | _list_attempted_keys(current)))
-        return not request.edit(self._build_attempt_editor(current, current, node_data)).is_same_version(current)
+        node_data = list(self.read_nodes(self.inventory.nodes, request.keys | current.watched_keys))
+        hold_editor = self._build_hold_editor(current, node_data)
+        request.edit(hold_editor)
+        return not hold_editor.rule_set.is_same_version(current)
 
     def render_nodes(
         self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None = None
@@ -279,11 +282,10 @@ class OverrideEditor(OverrideView):
         nodes, keys = self._find_affected_nodes_and_keys(entries, current)
         node_ids = frozenset(node.id for node in nodes)
         edited_keys = keys.union(block.key for block in request.blocks)
-        attempted_keys = _list_attempted_keys(current)
-        concerns_attempts = not edited_keys.isdisjoint(attempted_keys)
-        if concerns_attempts:
-            # Correcting one key of a failed rollout can unblock the rollout's other keys on any node.
-            nodes, keys = self.inventory.nodes, keys | attempted_keys
+        concerns_holds = not edited_keys.isdisjoint(current.watched_keys)
+        if concerns_holds:
+            # The change may create or delete a hold, which affects all of its keys on any node.
+            nodes, keys = self.inventory.nodes, keys | current.watched_keys
         if is_damaged:
             # The lost rules may have been rendered into any key of any node.
             nodes, node_ids = self.inventory.nodes, frozenset(node.id for node in self.inventory.nodes)
@@ -297,11 +299,16 @@ class OverrideEditor(OverrideView):
         change = self._build_validated_change(request, current, rules)
         rule_set = current.apply(change)
         is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
-        blocked = NOTHING_BLOCKED if is_damaged else None
-        if concerns_attempts and is_changed:
-            attempt_editor = self._build_attempt_editor(current, rule_set, node_data)
-            rule_set = attempt_editor.update()
-            blocked = attempt_editor.summarize(rule_set)
+        held = HoldSummary() if is_damaged else None
+        if concerns_holds and is_changed:
+            if any(hold.old_values for hold in current.holds):
+                # A hold from release 0.1.4 or earlier depends on the rules, so convert it before they change.
+                old_editor = self._build_hold_editor(current, node_data)
+                old_editor.update()
+                rule_set = old_editor.rule_set.apply(change)
+            hold_editor = self._build_hold_editor(rule_set, node_data)
+            hold_editor.update()
+            rule_set, held = hold_editor.rule_set, hold_editor.summarize()
         rule_set, history_entry = (rule_set, change) if is_changed else (current, None)
 
         # A requested rule is reported even if it already exists.
@@ -318,15 +325,14 @@ class OverrideEditor(OverrideView):
             change=history_entry,
             replaced_damaged=is_damaged,
             node_ids=node_ids,
-            failures=blocked.failures if blocked else (),
+            failures=held.failures if held else (),
         )
         result = self._add_readers(result, [data.node for data in node_data])
-        return _PlannedChange(rule_set, node_data, rendered_keys, result, blocked)
+        return _PlannedChange(rule_set, node_data, rendered_keys, result, held)
 
-    def _build_attempt_editor(self, before: RuleSet, after: RuleSet, node_data: Sequence[NodeData]) -> AttemptEditor:
-        read_versions = cache(lambda address: list(self.storage.iter_raw_versions(address)))
+    def _build_hold_editor(self, rule_set: RuleSet, node_data: Sequence[NodeData]) -> HoldEditor:
         nodes = [data for data in node_data if data.node.id not in self.inventory.removed_ids]
-        return AttemptEditor(before, after, nodes, self._deployments, self.now, self.load_masker(after), read_versions)
+        return HoldEditor(nodes, self.open_deployed(rule_set), self.load_masker(rule_set))
 
     def _validate_and_select_new_values(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
@@ -571,10 +577,6 @@ class OverrideEditor(OverrideView):
             conflicts.append(error)
         access.record_nodes(changed_nodes, keys, not conflicts and not optional_steps.failures)
         return tuple(conflicts)
-
-
-def _list_attempted_keys(rule_set: RuleSet) -> set[str]:
-    return {value.key[0] for attempt in rule_set.attempts for value in attempt.values}
 
 
 def _build_contention_error() -> ConcurrentChangeError:

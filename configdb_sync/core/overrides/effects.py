@@ -14,8 +14,8 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import deep_merge
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
-from configdb_sync.core.overrides.blocking import describe_cause
 from configdb_sync.core.overrides.hidden_results import find_hidden_results
+from configdb_sync.core.overrides.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import (
     Blocks,
@@ -24,7 +24,7 @@ from configdb_sync.core.overrides.rendering import (
     get_block_value,
     get_blocks,
 )
-from configdb_sync.core.overrides.rules import Attempt, Rule
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.pending import compute_key_state, compute_key_states
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeState, State
 
@@ -45,8 +45,8 @@ def compute_state(
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
-    if attempt := rendering.stopped.get(override if isinstance(override, Rule) else override.address):
-        return _build_blocked_state(attempt)
+    if override in rendering.ignored:
+        return _build_held_state(rendering, override.key)
     if isinstance(override, Rule):
         blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
         blocked_or_shadowed = blocked_or_shadowed or _get_overruled_option_state(rendering, override)
@@ -69,17 +69,18 @@ def compute_state(
 
 
 def compute_removal_states(rendering: Rendering, deployments: Collection[KeyDeployment]) -> dict[KeyPath, NodeState]:
-    """Return the state of each override removal that is still blocked or undeployed on a node, by key."""
+    """Return the state of each override removal that is still held or undeployed on a node, by key."""
     key_states = compute_key_states(rendering, deployments)
     states = {key: state for key, state in key_states.items() if key not in rendering.targets}
-    for value, attempt in rendering.blocked_changes.values.items():
-        if value.removed_scope is not None:
-            states[value.key] = _build_blocked_state(attempt)
-    return states
+    current_keys = {override.key for override in (*rendering.ignored, *rendering.held.unstoppable)}
+    return states | {key: _build_held_state(rendering, key) for key in rendering.held.causes.keys() - current_keys}
 
 
-def _build_blocked_state(attempt: Attempt) -> NodeState:
-    return NodeState(State.BLOCKED, describe_cause(attempt), has_failed=attempt.needs_retry)
+def _build_held_state(rendering: Rendering, key: KeyPath) -> NodeState:
+    causes = (failure for held_key, failure in rendering.held.causes.items() if is_overlapping(held_key, key))
+    failure = next(filter(None, causes), None)
+    cause = f"its failure {failure.circumstances}" if failure else UNFINISHED_CAUSE
+    return NodeState(State.BLOCKED, cause, is_held=True, has_failed=failure is not None)
 
 
 def find_hidden_list_sources(rendering: Rendering, rule: Rule) -> set[str]:

@@ -16,7 +16,6 @@ from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.file import (
     Entry,
     FileContent,
@@ -27,7 +26,7 @@ from configdb_sync.core.overrides.file import (
     get_copied_fields,
 )
 from configdb_sync.core.overrides.node_data import NodeData, RawOverride
-from configdb_sync.core.overrides.rendering import render
+from configdb_sync.core.overrides.rendering import is_for_missing_service, render
 from configdb_sync.core.overrides.results import ExportResult
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import (

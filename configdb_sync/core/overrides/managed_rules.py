@@ -81,7 +81,7 @@ def group_by_manager(
             statuses_by_name[status.override.manager].append(status)
 
     active_rules = {(rule.manager, rule.scope, rule.key) for rule in rule_set.rules if not rule.is_expired(now)}
-    known_rules: list[Rule | ArchivedRule] = [*rule_set.rules, *rule_set.stable_rules]
+    known_rules: list[Rule | ArchivedRule] = [*rule_set.rules, *rule_set.held_rules]
     known_rules += (rule for change in changes for rule in change.changed_rules)
     removed_scopes: dict[str, dict[KeyPath, set[Scope]]] = defaultdict(lambda: defaultdict(set))
     for rule in known_rules:

@@ -21,7 +21,7 @@ from configdb_sync.core.overrides.derived_values import (
     is_still_in_globals,
     list_input_keys,
 )
-from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, Ledger
+from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, Ledger, compute_digest
 
 Documents: TypeAlias = Mapping[str, Document]
 """Documents by data source."""
@@ -43,9 +43,11 @@ class RawAddress(NamedTuple):
         return f"in {self.data_source} at {format_level_path(self.levels)}"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class RawOverride:
     """An override that was written to ConfigDB directly. It replaces an entire top-level key.
+
+    Equality depends only on the address and the value. The properties match those of ``Rule``.
 
     Attributes:
         hidden_by: The more specific level that hides this override on the node, if any.
@@ -58,15 +60,40 @@ class RawOverride:
     hidden_by: LevelPath | None = None
     needs_rendering: bool = False
 
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, RawOverride) and (self.address, self.digest) == (other.address, other.digest)
+
+    def __hash__(self) -> int:
+        return hash(self.address)
+
+    @cached_property
+    def digest(self) -> str:
+        """The digest of the value."""
+        return compute_digest(self.value)
+
+    @property
+    def id(self) -> RawAddress:
+        """An alias of ``address``."""
+        return self.address
+
+    @property
+    def data_source(self) -> str:
+        """The data source of the address."""
+        return self.address.data_source
+
     @property
     def key(self) -> KeyPath:
-        """The top-level key as a key path, for compatibility with ``Rule.key``."""
+        """The top-level key as a key path."""
         return (self.address.key,)
 
     @property
     def target(self) -> Json:
-        """An alias of ``value``, for compatibility with ``Rule.target``."""
+        """An alias of ``value``."""
         return self.value
+
+    def applies_to(self, node: Node) -> bool:
+        """Return whether the override is stored at a node's level or above it."""
+        return node.levels[: len(self.address.levels)] == self.address.levels
 
 
 class HidingBlock(NamedTuple):

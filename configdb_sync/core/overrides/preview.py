@@ -21,10 +21,10 @@ from configdb_sync.core.overrides.rules import (
 from configdb_sync.core.overrides.service_options import find_changed_keys
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
-    find_blocked_change_warnings,
     find_blocking_entry_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
+    find_hold_warnings,
     find_notify_warnings,
     find_service_warnings,
     find_state_warnings,
@@ -100,7 +100,7 @@ def iter_node_warnings(before: Documents, rendering: Rendering, reported_rules: 
     # reported rules do not need this warning, because their states are already shown.
     other_blocked_rules = [rule for rule in rendering.blocked if rule not in reported_rules]
     yield from find_state_warnings(rendering, other_blocked_rules)
-    yield from find_blocked_change_warnings(rendering)
+    yield from find_hold_warnings(rendering)
     yield from dict.fromkeys(find_service_warnings(rendering.data, reported_rules))
     yield from find_blocking_entry_warnings(rendering)
     yield from find_notify_warnings(rendering, reported_rules)

@@ -6,7 +6,7 @@ This module bypasses ``OverrideEditor.change``, because that method would keep t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from datetime import datetime
@@ -22,6 +22,8 @@ from configdb_sync.core.overrides.rules import (
     ArchivedChange,
     ArchivedRule,
     Change,
+    ChangedValue,
+    Copies,
     DamagedRulesError,
     Rule,
     RuleSet,
@@ -65,7 +67,7 @@ def _purge_rules_document(
         current = NO_RULES
     # Keep the list of sensitive keys, because their values remain in the nodes' files until the next sync.
     new_rule_set = (
-        replace(current, rules=(), history=(), attempts=(), stable=())
+        replace(current, rules=(), history=(), holds=(), failures=(), rollout_values=())
         if purges_all_sources
         else _without_rules_of_sources(storage, current, sources)
     )
@@ -79,7 +81,7 @@ def _purge_rules_document(
 def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
     """Return the rule set without the rules and history entries that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
-    rules.update(rule_set.stable_rules)
+    rules.update(rule_set.held_rules)
     purged_rules = _select_purged_rules(storage, rules, sources)
 
     def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
@@ -93,15 +95,24 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
         )
         if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
             history.append(stripped_change)
-    # Purge the rollout attempts too, because their labels contain the values.
-    attempts = tuple(
-        replace(attempt, values=values)
-        for attempt in rule_set.attempts
-        if (values := tuple(value for value in attempt.values if not any(map(value.is_partly_set_by, purged_rules))))
-    )
-    stable = tuple(replace(entry, rules=drop_purged(entry.rules)) for entry in rule_set.stable)
+
+    def drop_purged_values(values: Iterable[ChangedValue]) -> tuple[ChangedValue, ...]:
+        # The labels contain the values.
+        return tuple(value for value in values if not any(map(value.is_partly_set_by, purged_rules)))
+
+    def drop_purged_copies(copies: Copies) -> Copies:
+        raw = tuple(raw for raw in copies.raw if raw.data_source not in sources)
+        return replace(copies, rules=drop_purged(copies.rules), raw=raw)
+
+    holds = (replace(hold, copies=tuple(map(drop_purged_copies, hold.copies))) for hold in rule_set.holds)
+    failures = (change.select(drop_purged_values(change.values)) for change in rule_set.failures)
     return replace(
-        rule_set, rules=drop_purged(rule_set.rules), history=tuple(history), attempts=attempts, stable=stable
+        rule_set,
+        rules=drop_purged(rule_set.rules),
+        history=tuple(history),
+        holds=tuple(holds),
+        failures=tuple(change for change in failures if change.values),
+        rollout_values=drop_purged_values(rule_set.rollout_values),
     )
 
 

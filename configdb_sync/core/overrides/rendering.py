@@ -12,11 +12,11 @@ This module performs no I/O.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cached_property
+from functools import cache, cached_property
 from itertools import combinations
 from typing import TypeAlias
 
@@ -24,21 +24,13 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
-from configdb_sync.core.overrides.blocking import (
-    NOTHING_BLOCKED,
-    BlockedChanges,
-    NodeOverrides,
-    describe_cause,
-    find_blocked_changes,
-    find_covering_block,
-    is_for_missing_service,
-)
+from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_overlapping, is_prefix, replace_value
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
+from configdb_sync.core.overrides.holds import HeldChanges, apply_holds
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.node_services import is_service_missing
-from configdb_sync.core.overrides.rules import Attempt, Rule, RuleSet
+from configdb_sync.core.overrides.rules import ChangedLeaf, ChangedValue, Override, Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.service_options import PRESENT, strip_ensure_present
 from configdb_sync.errors import ConcurrentChangeError
 
@@ -54,14 +46,15 @@ class Rendering:
     """The result of rendering one node.
 
     Attributes:
-        rules: The node's active rules in the order in which they are applied, followed by the rules in ``stopped``.
+        rules: The rules in the order in which they are applied, including the copies in holds, followed by the rules in
+            ``ignored``.
         overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
         blocked: The rules that could not be applied, each with the reason.
         implied: The ``ensure: present`` parameters that were added to service options automatically. Each
             ``(data source, key)`` pair maps to the rule that caused the addition.
-        blocked_changes: The changes that are blocked on the node because their rollout has not succeeded (U39).
-        stopped: The overrides that are not applied because of ``blocked_changes``. These rules also appear in
-            ``blocked``.
+        held: The changes that holds keep from the node (U39).
+        ignored: The current overrides that are not applied because of a hold.
+        held_data: On a held node, ``data`` with the raw overrides that were applied.
     """
 
     data: NodeData
@@ -69,8 +62,14 @@ class Rendering:
     overrides: Documents = field(repr=False)
     blocked: Mapping[Rule, str]
     implied: Mapping[tuple[str, KeyPath], Rule] = field(default_factory=dict)
-    blocked_changes: BlockedChanges = NOTHING_BLOCKED
-    stopped: Mapping[Rule | RawAddress, Attempt] = field(default_factory=dict)
+    held: HeldChanges = field(default_factory=HeldChanges)
+    ignored: frozenset[Override] = frozenset()
+    held_data: NodeData | None = None
+
+    @property
+    def used_overrides(self) -> list[Override]:
+        """The raw overrides and rules that the rendering is based on, including blocked rules and copies."""
+        return [*(self.held_data or self.data).visible_raw, *(rule for rule in self.rules if rule not in self.ignored)]
 
     @cached_property
     def effective(self) -> Documents:
@@ -84,8 +83,9 @@ class Rendering:
 
     @cached_property
     def applied(self) -> Mapping[str, Sequence[Rule]]:
-        """The rules that are not blocked, by top-level key."""
-        return _group_by_top_level_key(rule for rule in self.rules if rule not in self.blocked)
+        """The rules that are neither blocked nor ignored, by top-level key."""
+        rules = (rule for rule in self.rules if rule not in self.blocked and rule not in self.ignored)
+        return _group_by_top_level_key(rules)
 
     @cached_property
     def digests(self) -> Mapping[KeyPath, str]:
@@ -105,31 +105,50 @@ class Rendering:
     def _parts(self) -> Mapping[KeyPath, set[tuple[str, str]]]:
         """For each overridden key, the pairs of a data source and a string that identifies the override there."""
         parts: dict[KeyPath, set[tuple[str, str]]] = defaultdict(set)
-        for override in self.data.visible_raw:
-            is_inherited = override.address.levels != self.data.node.levels
-            if override.address not in self.stopped and not (
-                is_inherited and is_for_missing_service(self.data, override)
-            ):
-                source = override.address.data_source
-                parts[override.key].add((source, f"{source}:{compute_digest(override.value)}"))
+        data = self.held_data or self.data
+        for override in data.visible_raw:
+            is_inherited = override.address.levels != data.node.levels
+            if not (is_inherited and is_for_missing_service(data, override)):
+                parts[override.key].add((override.data_source, f"{override.data_source}:{override.digest}"))
         for rule in self.rules:
-            for source in () if rule in self.stopped else find_target_sources(self.data, rule):
-                value = self._get_declared_value(source, rule.key)
+            for source in () if rule in self.ignored else find_target_sources(data, rule):
+                value = self.get_declared_value(source, rule.key)
                 # A blocked rule is normally not in the files. The exception is a rule that was already applied when a
                 # conflict arose.
                 is_rendered = rule.key[0] in self.overrides.get(source, {})
                 if rule not in self.blocked or (
-                    is_rendered and not is_json_equal(value, get_value(self.data.base, (source, *rule.key)))
+                    is_rendered and not is_json_equal(value, get_value(data.base, (source, *rule.key)))
                 ):
                     parts[rule.key].add((source, f"{rule.data_source or ''}:{compute_digest(value)}"))
         return parts
+
+    def has(self, value: ChangedValue) -> bool:
+        """Return whether the overrides give the node a value, in whatever form. See ``ChangedValue``."""
+        return bool(self._find_sources(value))
+
+    def introduces(self, value: ChangedValue, previous: Rendering) -> bool:
+        """Return whether the overrides set a value in a data source in which the ``previous`` overrides do not."""
+        return not self._find_sources(value) <= previous._find_sources(value)
+
+    def _find_sources(self, value: ChangedValue) -> set[str]:
+        if value.removed_scope is not None:
+            is_removed = value.removed_scope.matches(self.data.node) and value.key not in self.targets
+            return set(self.data.values) if is_removed else set()
+        sources = {name for key, names in self.targets.items() if is_overlapping(key, value.key) for name in names}
+        return {name for name in sources if all(leaf == self._read_leaf(name, leaf.key) for leaf in value.leaves)}
+
+    @cached_property
+    def _read_leaf(self) -> Callable[[str, KeyPath], ChangedLeaf]:
+        """A cached function, because a change that gives each node its own value requires a thousand lookups."""
+        effective = self.effective
+        return cache(lambda source, key: ChangedLeaf.build(key, get_value(effective, (source, *key))))
 
     def find_first_source(self, key: KeyPath) -> str | None:
         """Return the highest-priority data source whose effective data contains ``key``, or None."""
         sources = (source for source in self.data.hierarchy if source in self.effective)
         return next((source for source in sources if get_value(self.effective[source], key) is not ABSENT), None)
 
-    def _get_declared_value(self, source: str, key: KeyPath) -> JsonOrAbsent:
+    def get_declared_value(self, source: str, key: KeyPath) -> JsonOrAbsent:
         """Return a key's effective value without the ``ensure: present`` parameters that were added automatically.
 
         Those parameters depend on which files exist, so they must not affect the digest.
@@ -182,8 +201,8 @@ class Rendering:
 def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     """Apply the rules that are active at ``now`` to a node's base values and inherited overrides.
 
-    A rule that cannot be applied, or whose rollout has not succeeded, is reported as blocked instead of raising an
-    error.
+    A rule that cannot be applied is reported as blocked instead of raising an error. For the keys that are held on the
+    node, the copies in the holds are applied instead of the current overrides (U39).
 
     Rules on different top-level keys never affect each other. Rules on the same top-level key are applied from the
     widest scope to the narrowest, so the most specific rule wins. For example::
@@ -193,48 +212,77 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
         rule for this node    nova.state_path = /ssd
         rendered block        nova: {state_path: /ssd, db_password: x}
     """
-    blocked_changes = find_blocked_changes(data, rule_set, now)
-    desired = NodeOverrides.from_rules(data, _select_relevant(data, rule_set.rules), now)
-    rules, stopped = _keep_stable_overrides(data, desired, blocked_changes)
-    stopped_rules = {rule: describe_cause(attempt) for rule, attempt in stopped.items() if isinstance(rule, Rule)}
-
-    stopped_raw = [override for override in data.raw if override.address in stopped]
-    covering_blocks = {
-        (raw.address.data_source, raw.address.key): find_covering_block(data, raw) for raw in stopped_raw
+    current = render_overrides(data, [*data.raw, *select_active_rules(rule_set.rules, data.node, now)])
+    holds = [hold for hold in rule_set.holds if data.node.id not in hold.free_ids]
+    kept = {*apply_holds(current.used_overrides, holds, data.node)} if holds else None
+    if kept is None or kept == {*current.used_overrides}:
+        return current
+    held, unstoppable = _render_held(current, kept)
+    # Only a key with another digest is a change that `deploy` can roll out. A new reason, for example, is not.
+    differing_keys = {override.key for override in kept.symmetric_difference(current.used_overrides)}
+    keys = {key for key in differing_keys if current.digests.get(key) != held.digests.get(key)}
+    keys.update(raw.key for raw in unstoppable)
+    previous = render_overrides(data, kept) if unstoppable else held
+    failed_values = {
+        value: change.failure
+        for change in rule_set.failures
+        # Check the stored flag again. If the correction was a temporary rule, it may have expired since.
+        if not change.is_corrected or all(map(current.has, change.values))
+        for value in change.values
+        if current.introduces(value, previous)
     }
-    usable_data = replace(data, raw=tuple(raw for raw in data.raw if raw not in stopped_raw)) if stopped_raw else data
-
-    new_blocks, blocked, implied = _build_blocks(usable_data, rules)
-    overrides = _omit_needless_blocks(data, covering_blocks | _omit_missing_services(data, new_blocks))
-    all_rules = (*rules, *stopped_rules)
-    return Rendering(data, all_rules, overrides, blocked | stopped_rules, implied, blocked_changes, stopped)
+    return replace(held, held=HeldChanges.build(holds, keys, failed_values, unstoppable)) if keys else current
 
 
-def _select_relevant(data: NodeData, rules: Iterable[Rule]) -> list[Rule]:
-    return [rule for rule in rules if data.keys is None or rule.key[0] in data.keys]
+def render_overrides(data: NodeData, overrides: Collection[Override]) -> Rendering:
+    """Render a node as if it had exactly these rules and raw overrides, regardless of holds and expiry."""
+    overrides = [override for override in overrides if data.keys is None or override.key[0] in data.keys]
+    raw = tuple(raw for raw in overrides if isinstance(raw, RawOverride) and raw.data_source in data.values)
+    data = data if raw == data.raw else replace(data, raw=raw)
+    rules = [rule for rule in overrides if isinstance(rule, Rule) and not is_for_missing_service(data, rule)]
+    rules.sort(key=lambda rule: rule.precedence)
+    blocks, blocked, implied = _build_blocks(data, rules)
+    return Rendering(data, tuple(rules), _omit_needless_blocks(data, blocks), blocked, implied)
 
 
-def _keep_stable_overrides(
-    data: NodeData, desired: NodeOverrides, changes: BlockedChanges
-) -> tuple[Sequence[Rule], dict[Rule | RawAddress, Attempt]]:
-    """Replace the rules that a rollout blocks with the node's stable (previous) rules.
+def _render_held(current: Rendering, kept: Collection[Override]) -> tuple[Rendering, list[RawOverride]]:
+    """Render the overrides that a held node keeps. Also return the current raw overrides that reach it anyway.
 
-    Returns:
-        The rules to apply, and the value for ``Rendering.stopped``.
+    ConfigDB applies raw overrides itself, so an ignored one must be hidden by a block at the node's level. This is
+    impossible in two cases:
+
+    - The override adds a new top-level key. A block can replace a key's value, but cannot remove the key.
+    - The override is stored at the node's own level, so the block would overwrite it.
     """
-    if not changes.keys:
-        return desired.rules, {}
-    rules = [rule for rule in desired.rules if rule.key not in changes.keys]
-    rules += _select_relevant(data, changes.stable_rules)
-    stopped: dict[Rule | RawAddress, Attempt] = {}
-    for rule in desired.rules:
-        if rule not in rules:
-            stopped[rule] = changes.keys[rule.key]
-        elif rule.key[:1] in changes.keys and creates_partial_mapping(data, rule, rules):
-            # The rule for the whole mapping is blocked, so this rule would create an incomplete mapping.
-            stopped[rule] = changes.keys[rule.key[:1]]
-    stopped |= {address: attempt for address, attempt in changes.raw.items() if address not in changes.unstoppable}
-    return sorted((rule for rule in rules if rule not in stopped), key=lambda rule: rule.precedence), stopped
+    data, held = current.data, render_overrides(current.data, kept)
+
+    def find_block(raw: RawOverride) -> JsonOrAbsent:
+        block = find_base_block(data, get_blocks(held.effective, raw.address.key), raw.data_source, raw.address.key)
+        return {} if block is ABSENT and raw.address.key == CONFIGURATION_KEY else block  # Service options are merged.
+
+    ignored_raw = [raw for raw in data.visible_raw if raw not in kept]
+    unstoppable = [raw for raw in ignored_raw if raw.address.levels == data.node.levels or find_block(raw) is ABSENT]
+    if unstoppable:
+        taken = {(raw.data_source, raw.key) for raw in unstoppable}
+        others = (other for other in kept if isinstance(other, Rule) or (other.data_source, other.key) not in taken)
+        held = render_overrides(data, [*others, *unstoppable])
+    blocks = {(source, key): block for source, document in held.overrides.items() for key, block in document.items()}
+    blocks |= {(raw.data_source, raw.address.key): find_block(raw) for raw in (*ignored_raw, *held.data.raw)}
+    ignored = frozenset(current.used_overrides).difference(kept, unstoppable)
+    rules = (*held.rules, *(rule for rule in current.rules if rule in ignored))
+    overrides = _omit_needless_blocks(data, blocks)
+    return replace(held, data=data, rules=rules, overrides=overrides, ignored=ignored, held_data=held.data), unstoppable
+
+
+def is_for_missing_service(data: NodeData, override: Override) -> bool:
+    """Return whether an override only sets options of services that are not on the node (F10).
+
+    Such an override does not apply to the node.
+    """
+    if override.key[0] != CONFIGURATION_KEY:
+        return False
+    names = override.key[1:2] or (override.target if isinstance(override.target, dict) else ())
+    return bool(names) and all(is_service_missing(name, data.missing_types) for name in names)
 
 
 def _omit_missing_services(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> dict[tuple[str, str], Json]:
@@ -274,7 +322,7 @@ def _build_blocks(
                 blocks[source] = replace_value(blocks[source], path[1:], PRESENT)
         blocked |= conflicts | failures
         new_blocks |= {(source, key): block for source, block in blocks.items()}
-    return new_blocks, blocked, implied
+    return _omit_missing_services(data, new_blocks), blocked, implied
 
 
 def _suspend_conflicting_rules(data: NodeData, rules: Sequence[Rule]) -> tuple[list[Rule], dict[Rule, str]]:

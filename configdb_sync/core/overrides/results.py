@@ -17,10 +17,11 @@ from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion
+from configdb_sync.core.overrides.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.rules import Change, FailedValue, Rule, Scope
 from configdb_sync.core.overrides.tracking.progress import format_progress
-from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
+from configdb_sync.core.overrides.tracking.states import HELD, DeploymentState, NodeState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.errors import ConfigDBSyncError
 
@@ -36,6 +37,11 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     equals_fuel: bool = False
     hides_list_change: bool = False
     failed: bool = False
+
+    @property
+    def label(self) -> str:
+        """The word for the state in text output. JSON reports a held override as "blocked", as 0.1.4 did."""
+        return HELD if self.failed or self.cause == UNFINISHED_CAUSE else self.state.value
 
 
 class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
@@ -204,8 +210,8 @@ class ChangeResult(NoTruthValue):
             Puppet manifests are not available.
         can_deploy: Whether the change affects any node, and Nailgun is configured to deploy it.
         node_ids: The known nodes that the change applies to.
-        failures: The failed values that are still blocked after the change (U39). Only set if the change affects a
-            blocked key.
+        failures: The failed values that are still held after the change (U39). Only set if the change affects a
+            held key.
     """
 
     _truth_hint = "`change` or `errors`"

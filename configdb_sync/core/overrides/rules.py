@@ -1,13 +1,13 @@
 """Override rules, and the versioned document that stores an environment's rules (U27, U32, R8).
 
-The document also contains the change history and the rollout attempts (see the ``attempts`` module).
+The document also contains the change history, the holds and the failed values (see the ``holds`` module).
 """
 
 from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from functools import cached_property
@@ -22,7 +22,7 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path, natu
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
-from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves, overlaps_any
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import compute_digest
@@ -202,6 +202,10 @@ class Rule:
         """The rule's metadata."""
         return Provenance(self.scope, self.author, self.created_at, self.reason, self.expires_at)
 
+    def applies_to(self, node: Node) -> bool:
+        """Return whether a node is in the rule's scope."""
+        return self.scope.matches(node)
+
     def is_expired(self, now: datetime) -> bool:
         """Return whether the rule has expired at ``now``.
 
@@ -236,6 +240,9 @@ class Rule:
         return (
             self.manager != other.manager and replace(self, manager=other.manager, sensitive=other.sensitive) == other
         )
+
+
+Override: TypeAlias = Rule | RawOverride
 
 
 def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
@@ -396,14 +403,14 @@ class ArchivedChange(Change):
         return [rule for rule in self.rules if rule.action == "set"]
 
 
-class AttemptedLeaf(NamedTuple):
+class ChangedLeaf(NamedTuple):
     """A single scalar or list that a rollout tried to deploy, identified by its key path and digest."""
 
     key: KeyPath
     digest: str
 
     @classmethod
-    def build(cls, key: KeyPath, value: JsonOrAbsent) -> AttemptedLeaf:
+    def build(cls, key: KeyPath, value: JsonOrAbsent) -> ChangedLeaf:
         """Create an instance from a key and its value.
 
         Service options are compared as they appear in the configuration file, so ``4`` and ``"4"`` are equal.
@@ -412,21 +419,14 @@ class AttemptedLeaf(NamedTuple):
             value = list(format_option_texts(value))
         return cls(key, compute_digest(value))
 
-    @classmethod
-    def from_override(cls, key: KeyPath, override: Rule | RawOverride) -> AttemptedLeaf:
-        """Create an instance for the value that an override sets at ``key``.
-
-        ``key`` must be the override's key or be nested inside it.
-        """
-        return cls.build(key, get_value(override.target, key[len(override.key) :]))
-
-    def is_set_by(self, override: Rule | RawOverride) -> bool:
+    def is_set_by(self, override: Override) -> bool:
         """Return whether an override sets this key to this value, either directly or as part of a mapping."""
-        return is_prefix(override.key, self.key) and self == self.from_override(self.key, override)
+        value = get_value(override.target, self.key[len(override.key) :])
+        return is_prefix(override.key, self.key) and self == self.build(self.key, value)
 
 
 @dataclass(frozen=True)
-class AttemptedValue:
+class ChangedValue:
     """One part of a rollout's change: a new value for a key, or the removal of an override (U39).
 
     It identifies a value rather than a rule. The value is therefore recognized if it is set again with a different
@@ -437,15 +437,15 @@ class AttemptedValue:
         label: The change for display, with secrets masked, such as ``workers = 999``.
         leaves: The individual scalars and lists that change. An override of a whole mapping matches this value only if
             it sets all of them.
-        removed_scope: The scope of the removed rule if this is a removal, or else None. A removal has no leaves.
+        removed_scope: The scope of the removed override if this is a removal, or else None. A removal has no leaves.
     """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
     label: str = field(compare=False)
-    leaves: tuple[AttemptedLeaf, ...]
+    leaves: tuple[ChangedLeaf, ...]
     removed_scope: Scope | None
 
-    def is_partly_set_by(self, override: Rule | RawOverride) -> bool:
+    def is_partly_set_by(self, override: Override) -> bool:
         """Return whether an override sets at least one of the scalars or lists that make up this value."""
         return any(leaf.is_set_by(override) for leaf in self.leaves)
 
@@ -472,8 +472,8 @@ class Failure:
 class FailedValue(Failure):
     """One value of a failed change, as shown in plans, reports and findings.
 
-    ``key`` and ``label`` have the same meaning as in ``AttemptedValue``. ``unstoppable`` is the location of a raw
-    override that sets the value and cannot be blocked, or None if the value is blocked.
+    ``key`` and ``label`` have the same meaning as in ``ChangedValue``. ``unstoppable`` is the location of a raw
+    override that sets the value and cannot be held, or None if the value is held.
     """
 
     key: KeyPath
@@ -481,77 +481,106 @@ class FailedValue(Failure):
     unstoppable: RawAddress | None = None
 
 
-@dataclass(frozen=True, kw_only=True)
-class Attempt:
-    """A change that a rollout has started to deploy, but has not deployed successfully (U39).
-
-    The ``attempts`` module describes the life cycle.
+@dataclass(frozen=True)
+class FailedChange:
+    """Values that failed together. Rendering does not depend on them, but ``deploy`` needs ``--retry`` for them (U39).
 
     Attributes:
-        values: The parts of the change, which are blocked and unblocked together.
-        rollout_id: The rollout that recorded the attempt. Empty if the change was recorded only after it had failed.
-        started_ids: The nodes whose batch has started. They receive the change before they have passed their checks.
-        failure: None unless a task or a check has failed.
+        node_ids: The nodes that received the change, and have not passed with it since.
+        digests: The keys that these nodes received, each with its ``KeyDeployment.digest``.
         is_corrected: Whether the overrides have since stopped setting at least one of the values, for example because
             the operator fixed a typo. A corrected change can be deployed without ``--retry``.
     """
 
-    values: tuple[AttemptedValue, ...]
-    rollout_id: str = ""
-    started_ids: tuple[str, ...] = ()
-    failure: Failure | None = None
+    values: tuple[ChangedValue, ...]
+    failure: Failure
+    node_ids: tuple[str, ...]
+    digests: frozenset[tuple[KeyPath, str]] = frozenset()
     is_corrected: bool = False
 
-    @property
-    def needs_retry(self) -> bool:
-        """Whether deploying the change requires ``deploy --retry``, because it failed and has not been corrected."""
-        return self.failure is not None and not self.is_corrected
-
     @cached_property
-    def digest(self) -> str:
-        """The SHA-256 of everything except the ``started_ids``, which change with each batch."""
-        return hash_value(repr(replace(self, started_ids=())))
+    def keys(self) -> Sequence[KeyPath]:
+        """The keys of the values."""
+        return list(dict.fromkeys(value.key for value in self.values))
+
+    def select(self, values: Sequence[ChangedValue]) -> FailedChange:
+        """Return a copy that has only some of the values."""
+        change = replace(self, values=tuple(values))
+        return replace(change, digests=frozenset(pair for pair in self.digests if overlaps_any(pair[0], change.keys)))
 
 
 @dataclass(frozen=True, kw_only=True)
-class StableOverrides:
-    """The previous overrides of one key on a group of nodes (U39).
-
-    The nodes continue to use these overrides while a change to the key is blocked.
+class Copies:
+    """Copies of rules and raw overrides. A rule stays active after it expires, or the nodes would change.
 
     Attributes:
-        node_ids: The nodes in the group. An empty tuple marks the default entry, which applies to all other nodes,
-            including nodes that are added later.
-        rules: The rules to keep. They remain active even after they expire, because dropping them would also change the
-            nodes.
-        raw_digests: The digests of the raw override values.
+        node_ids: The nodes that keep these copies in a hold.
+        raw_digests: Releases up to 0.1.4 stored only the digests of the raw overrides.
     """
 
-    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
     node_ids: tuple[str, ...] = ()
     rules: tuple[Rule, ...] = ()
+    raw: tuple[RawOverride, ...] = ()
     raw_digests: tuple[str, ...] = ()
 
-    def select(self, node: Node) -> StableOverrides:
-        """Return a copy of the entry that has no node IDs and contains only the rules that apply to ``node``."""
-        return replace(self, node_ids=(), rules=tuple(rule for rule in self.rules if rule.scope.matches(node)))
+    @classmethod
+    def build(cls, overrides: Collection[Override]) -> Copies:
+        """Copy overrides in a fixed order."""
+        rules = sorted((rule for rule in overrides if isinstance(rule, Rule)), key=lambda rule: rule.precedence)
+        raw = (RawOverride(raw.address, raw.value) for raw in overrides if isinstance(raw, RawOverride))
+        return cls(rules=tuple(rules), raw=tuple(sorted(raw, key=lambda raw: raw.address)))
+
+    @property
+    def overrides(self) -> tuple[Override, ...]:
+        """The raw overrides and the rules."""
+        return (*self.raw, *self.rules)
+
+
+@dataclass(frozen=True)
+class Hold:
+    """Keys whose overrides must not change on a node until a rollout reaches it (U39). See the ``holds`` module.
+
+    Attributes:
+        copies: The overrides that overlapped the keys. The first item applies to all nodes that no other item lists,
+            including nodes that are added later.
+        free_ids: The nodes that are not held, because their batch has started and has not failed.
+        rollout_id: The rollout that created the hold. Empty if a failed value caused it.
+        old_values: The values that release 0.1.4 or earlier kept from the nodes. Such a hold is converted by the next
+            sync or change.
+    """
+
+    keys: tuple[Annotated[KeyPath, msgspec.Meta(min_length=1)], ...]
+    copies: Annotated[tuple[Copies, ...], msgspec.Meta(min_length=1)]
+    free_ids: tuple[str, ...] = ()
+    rollout_id: str = ""
+    old_values: tuple[ChangedValue, ...] = ()
+
+    def get_copies(self, node: Node) -> Copies:
+        """Return the item of ``copies`` that a node uses. It may include overrides for other nodes."""
+        return self._copies_by_node.get(node.id, self.copies[0])
+
+    @cached_property
+    def _copies_by_node(self) -> Mapping[str, Copies]:
+        return {node_id: copies for copies in self.copies for node_id in copies.node_ids}
 
 
 @dataclass(frozen=True)
 class RuleSet:
     """An environment's rules and their history, which are written together in one request.
 
-    A rollout updates ``attempts`` and ``stable`` for each batch. These updates do not change the rules, so they do not
-    create a history entry or a new revision.
+    A rollout updates ``holds`` for each batch. These updates do not change the rules, so they do not create a history
+    entry or a new revision.
 
     Attributes:
         revision: The number of changes so far. 0 means that there is no rules document.
         history: The most recent changes, oldest first.
         sensitive_keys: Every key that has ever had a sensitive rule. Files and old versions may still contain the
             value.
-        attempts: The changes from unfinished or failed rollouts, oldest first. A failed value remains listed after it
-            is corrected, so that it is blocked if someone sets it again.
-        stable: The overrides that the nodes keep for the keys in ``attempts``.
+        holds: The holds, oldest first.
+        failures: The changes that have failed, oldest first. A value remains listed after it is corrected, so that it
+            is held if someone sets it again.
+        rollout_values: The values of the confirmed plan, until its rollout ends. They are the ones to blame if a batch
+            fails, even if the overrides have changed since.
         archived_revision: The last change that has been copied to the archive, or 0.
     """
 
@@ -559,8 +588,9 @@ class RuleSet:
     rules: tuple[Rule, ...]
     history: tuple[Change, ...]
     sensitive_keys: tuple[KeyPath, ...]
-    attempts: tuple[Attempt, ...] = ()
-    stable: tuple[StableOverrides, ...] = ()
+    holds: tuple[Hold, ...] = ()
+    failures: tuple[FailedChange, ...] = ()
+    rollout_values: tuple[ChangedValue, ...] = ()
     archived_revision: int = 0
 
     @property
@@ -578,46 +608,42 @@ class RuleSet:
         return changes[:-1] if len(changes) > MAX_HISTORY else []
 
     @property
-    def stable_rules(self) -> list[Rule]:
-        """The rules that nodes keep while a change is blocked."""
-        return [rule for entry in self.stable for rule in entry.rules]
+    def held_rules(self) -> list[Rule]:
+        """The copies of rules in the holds."""
+        return [rule for hold in self.holds for copies in hold.copies for rule in copies.rules]
 
     @cached_property
-    def _stable_by_node(self) -> Mapping[str | None, Mapping[KeyPath, StableOverrides]]:
-        entries: dict[str | None, dict[KeyPath, StableOverrides]] = {}
-        for entry in self.stable:
-            for node_id in entry.node_ids or [None]:
-                entries.setdefault(node_id, {})[entry.key] = entry
-        return entries
+    def unproven_values(self) -> Sequence[ChangedValue]:
+        """The values of the running rollout, and the failed values."""
+        return [*self.rollout_values, *(value for change in self.failures for value in change.values)]
 
-    def get_stable(self, node: Node) -> dict[KeyPath, StableOverrides]:
-        """Return the previous overrides that a node continues to use while changes are blocked, by key.
-
-        If a key is not in the result, the node has no overrides to keep for that key.
-        """
-        entries = {**self._stable_by_node.get(None, {}), **self._stable_by_node.get(node.id, {})}
-        return {key: entry.select(node) for key, entry in entries.items()}
+    @property
+    def watched_keys(self) -> set[str]:
+        """The top-level keys whose overrides can affect a hold or a failed value."""
+        keys = [*(key for hold in self.holds for key in hold.keys), *(value.key for value in self.unproven_values)]
+        return {key[0] for key in keys}
 
     def list_possible_rules(self, now: datetime, node: Node | None = None) -> list[Rule]:
         """Return the rules that may apply at ``now`` to ``node``, or to any node if ``node`` is None.
 
-        The list includes ``stable_rules``, because a node keeps a removed rule for as long as the removal is blocked.
+        The list includes ``held_rules``, because a held node keeps a rule that was removed.
         """
         if node is None:
-            return [*(rule for rule in self.rules if not rule.is_expired(now)), *self.stable_rules]
-        stable_rules = (rule for entry in self.get_stable(node).values() for rule in entry.rules)
-        return [*select_active_rules(self.rules, node, now), *stable_rules]
+            return [*(rule for rule in self.rules if not rule.is_expired(now)), *self.held_rules]
+        held_rules = (rule for hold in self.holds for rule in hold.get_copies(node).rules if rule.applies_to(node))
+        return [*select_active_rules(self.rules, node, now), *held_rules]
 
     def is_same_version(self, other: RuleSet) -> bool:
-        """Return whether two copies of an environment's rules give every node the same overrides."""
-        return (self.revision, self.attempts, self.stable) == (other.revision, other.attempts, other.stable)
+        """Return whether two copies of an environment's rules have the same revision, holds and failed values."""
+        names = ("revision", "holds", "failures", "rollout_values")
+        return all(getattr(self, name) == getattr(other, name) for name in names)
 
     @property
     def former_rules(self) -> list[Rule]:
         """The removed or replaced rules that are still recorded in the document, newest first."""
         removed_rules = [rule for change in reversed(self.history) for rule in change.removed]
-        current_rules = set(self.rules) if self.stable else ()
-        return [*removed_rules, *(rule for rule in self.stable_rules if rule not in current_rules)]
+        current_rules = set(self.rules) if self.holds else ()
+        return [*removed_rules, *(rule for rule in self.held_rules if rule not in current_rules)]
 
     @classmethod
     def from_document(cls, document: Document) -> RuleSet:
@@ -628,15 +654,14 @@ class RuleSet:
         if document.get(formats.RULES.key) not in range(1, formats.RULES.version + 1):
             raise DamagedRulesError("the rules document in ConfigDB is damaged: it has no valid version")
         try:
-            rule_set = msgspec.convert(document, cls)
-            old_failures = msgspec.convert(document.get("failures", ()), list[_Version2Failure])
+            rule_set = msgspec.convert(document, cls) if "holds" in document else _read_old_format(document)
         except msgspec.ValidationError as error:
             raise DamagedRulesError(
                 f"the rules document in ConfigDB is damaged: {describe_validation_error(error)}"
             ) from None
         if not _has_complete_rules(document):
             raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule has missing or extra fields")
-        return _convert_failures(rule_set, old_failures) if old_failures else rule_set
+        return rule_set
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
@@ -648,14 +673,14 @@ class RuleSet:
     def apply(self, change: Change) -> RuleSet:
         """Return the rule set after a change."""
         rules = {*self.rules}.difference(change.removed).union(change.added)
-        return RuleSet(
-            change.revision,
-            tuple(sorted(rules, key=lambda rule: rule.precedence)),
-            (*self.history, change),
-            tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
-            self.attempts,
-            self.stable,
-            self.archived_revision,
+        return replace(
+            self,
+            revision=change.revision,
+            rules=tuple(sorted(rules, key=lambda rule: rule.precedence)),
+            history=(*self.history, change),
+            sensitive_keys=tuple(
+                sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})
+            ),
         )
 
     def trim_history(self) -> RuleSet:
@@ -675,34 +700,82 @@ class _Version2Failure(FailedValue):
     """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
-    leaves: tuple[AttemptedLeaf, ...]
+    leaves: tuple[ChangedLeaf, ...]
     allowed_ids: tuple[str, ...] = ()
     fallbacks: tuple[Rule, ...] = ()
 
 
-def _convert_failures(rule_set: RuleSet, old_failures: Iterable[_Version2Failure]) -> RuleSet:
-    """Convert the failures that release 0.1.2 stored into attempts. Values that failed together share an attempt."""
-    values_by_attempt: dict[Attempt, list[AttemptedValue]] = defaultdict(list)
+@dataclass(frozen=True, kw_only=True)
+class _Version3Attempt:
+    """A change whose rollout had not succeeded, in the storage format of releases 0.1.3 and 0.1.4."""
+
+    values: tuple[ChangedValue, ...]
+    rollout_id: str = ""
+    started_ids: tuple[str, ...] = ()
+    failure: Failure | None = None
+    is_corrected: bool = False
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Version3Entry(Copies):
+    """The previous overrides of one key in the same format. Without ``node_ids``, it applies to all other nodes."""
+
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+
+
+def _read_old_format(document: Document) -> RuleSet:
+    """Parse a rules document of release 0.1.4 or earlier. Raises ``msgspec.ValidationError``."""
+    rule_set = msgspec.convert({**document, "failures": ()}, RuleSet)
+    attempts = msgspec.convert(document.get("attempts", ()), list[_Version3Attempt])
+    entries = msgspec.convert(document.get("stable", ()), list[_Version3Entry])
+    if old_failures := msgspec.convert(document.get("failures", ()), list[_Version2Failure]):
+        attempts, entries = _convert_failures(rule_set, old_failures)
+
+    def collect_copies(node_ids: tuple[str, ...]) -> Copies:
+        own_entries = [entry for entry in entries if not entry.node_ids]
+        own_entries += (entry for entry in entries if not set(node_ids).isdisjoint(entry.node_ids))
+        by_key = {entry.key: entry for entry in own_entries}.values()
+        rules = tuple(rule for entry in by_key for rule in entry.rules)
+        digests = tuple(digest for entry in by_key for digest in entry.raw_digests)
+        return Copies(node_ids=node_ids, rules=rules, raw_digests=digests)
+
+    groups = dict.fromkeys([(), *((node_id,) for entry in entries for node_id in entry.node_ids)])
+    copies = tuple(map(collect_copies, groups))
+    holds, failures = [], []
+    for old in attempts:
+        # The labels are only for reports, and a purge would have to erase them.
+        values = tuple(replace(value, label="") for value in old.values)
+        keys = tuple(value.key for value in values)
+        holds.append(Hold(keys, copies, old.started_ids, old.rollout_id, values))
+        if old.failure:
+            failures.append(FailedChange(old.values, old.failure, old.failure.node_ids, is_corrected=old.is_corrected))
+    rollout_values = tuple(value for old in attempts if old.started_ids for value in old.values)
+    return replace(rule_set, holds=tuple(holds), failures=tuple(failures), rollout_values=rollout_values)
+
+
+def _convert_failures(
+    rule_set: RuleSet, old_failures: Sequence[_Version2Failure]
+) -> tuple[list[_Version3Attempt], list[_Version3Entry]]:
+    """Convert the failures that release 0.1.2 stored. Values that failed together share an attempt."""
+    values_by_attempt: dict[_Version3Attempt, list[ChangedValue]] = defaultdict(list)
     fallbacks: list[Rule] = []
     for old in old_failures:
         failure = Failure(**{member.name: getattr(old, member.name) for member in fields(Failure)})
-        attempt = Attempt(values=(), started_ids=old.allowed_ids, failure=failure)
-        values_by_attempt[attempt].append(AttemptedValue(old.key, old.label, old.leaves, None))
+        attempt = _Version3Attempt(values=(), started_ids=old.allowed_ids, failure=failure)
+        values_by_attempt[attempt].append(ChangedValue(old.key, old.label, old.leaves, None))
         fallbacks += old.fallbacks
-    attempts = tuple(replace(attempt, values=tuple(values)) for attempt, values in values_by_attempt.items())
+    attempts = [replace(attempt, values=tuple(values)) for attempt, values in values_by_attempt.items()]
 
     # Release 0.1.2 applied every rule that did not contain a failed value. It applied a fallback rule only if none of
     # those rules had the same ID.
-    failed_values = [value for attempt in attempts for value in attempt.values]
-    keys = {entry.key for entry in failed_values} | {rule.key for rule in fallbacks}
-    last_failed_at = max(attempt.failure.time for attempt in attempts if attempt.failure)
+    keys = {old.key for old in old_failures} | {rule.key for rule in fallbacks}
+    last_failed_at = max(old.time for old in old_failures)
     rules_by_key: dict[KeyPath, dict[RuleID, Rule]] = defaultdict(dict)
     for rule in (*rule_set.rules, *fallbacks):
-        has_failed = any(all(leaf.is_set_by(rule) for leaf in value.leaves) for value in failed_values)
+        has_failed = any(all(leaf.is_set_by(rule) for leaf in old.leaves) for old in old_failures)
         if rule.key in keys and not has_failed and not rule.is_expired(last_failed_at):
             rules_by_key[rule.key].setdefault(rule.id, rule)
-    stable = tuple(StableOverrides(key=key, rules=tuple(rules.values())) for key, rules in rules_by_key.items())
-    return replace(rule_set, attempts=attempts, stable=stable)
+    return attempts, [_Version3Entry(key=key, rules=tuple(rules.values())) for key, rules in rules_by_key.items()]
 
 
 def _has_complete_rules(document: Document) -> bool:
@@ -717,11 +790,12 @@ def _has_complete_rules(document: Document) -> bool:
         rule for change in document["history"] for name in ("removed", "added") for rule in change.get(name, ())
     )
     fallbacks = (rule for failure in document.get("failures", ()) for rule in failure.get("fallbacks", ()))
-    stable_rules = (rule for entry in document.get("stable", ()) for rule in entry.get("rules", ()))
+    copies = [*document.get("stable", ()), *(entry for hold in document.get("holds", ()) for entry in hold["copies"])]
+    held_rules = (rule for entry in copies for rule in entry.get("rules", ()))
     if not isinstance(field_names, list):
         return False
     rule_fields = set(map(str, field_names))
     return all(
         rule.keys() == rule_fields and rule["scope"].keys() >= scope_fields
-        for rule in (*document["rules"], *past_rules, *fallbacks, *stable_rules)
+        for rule in (*document["rules"], *past_rules, *fallbacks, *held_rules)
     )

@@ -444,13 +444,6 @@ class OverrideStorage:
             if not ledger.is_rendered(source, key, block)
         ]
 
-    def iter_raw_versions(self, address: RawAddress) -> Iterator[Json]:
-        """Yield the current and past values of a raw override that the server has kept, newest first."""
-        document_address = self._build_address(address.levels, address.data_source)
-        for document in changes.iter_version_contents(self.client, document_address, OVERRIDES):
-            if address.key in document:
-                yield document[address.key]
-
     def _update_overrides_document(
         self,
         levels: LevelPath,

@@ -25,9 +25,14 @@ from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides import service_options
-from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
+from configdb_sync.core.overrides.rendering import (
+    apply_rules,
+    find_conflicts,
+    get_block_value,
+    get_blocks,
+    is_for_missing_service,
+)
 from configdb_sync.core.overrides.rule_readers import describe_fragment, find_fragment_readers
 from configdb_sync.core.overrides.rules import Rule, select_active_rules
 from configdb_sync.core.readers.model import LookupType, ReaderMap

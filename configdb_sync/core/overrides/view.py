@@ -16,14 +16,15 @@ from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.configdb.client.model import OVERRIDES
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
-from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.effects import compute_removal_states, compute_state
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
-from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.rendering import Rendering, is_for_missing_service, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.rules import BlockID, Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
@@ -40,6 +41,7 @@ class OverrideView:
         now: The time that determines which rules have expired.
         load_tracked: Returns the deployment tracking data by node ID. It is called at most once.
         load_edited_keys: Returns the keys on a node whose base values come from a manual edit.
+        load_versions, load_written_values: See ``DeployedOverrides``.
         is_tracker_current: Returns whether the tracking data is up to date at the given time. See ``count_validity``.
     """
 
@@ -50,6 +52,8 @@ class OverrideView:
     load_tracked: Callable[[], Mapping[str, TrackedNode]]
     load_edited_keys: Callable[[str], Collection[KeyPath]]
     is_tracker_current: Callable[[datetime], bool] = lambda _now: False
+    load_versions: Callable[[], Mapping[int, bytes]] = dict
+    load_written_values: Callable[[str], Documents] = lambda _node_id: {}
 
     @cached_property
     def _tracked(self) -> Mapping[str, TrackedNode]:
@@ -69,6 +73,10 @@ class OverrideView:
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
         return self._check_rules_not_lost(self.storage.read_rules())
+
+    def open_deployed(self, rule_set: RuleSet) -> DeployedOverrides:
+        """Return an object that finds the overrides that the nodes are using."""
+        return DeployedOverrides(rule_set, self.now, self._tracked, self.load_versions, self.load_written_values)
 
     def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
         """Return a masker for the environment's secrets.
@@ -92,6 +100,13 @@ class OverrideView:
             synced = frozenset(entry for entry in seen if keys is None or entry.key[0] in keys)
             yield replace(data, ledger=replace(data.ledger, synced=synced), last_synced=data.ledger.synced)
 
+    def summarize_holds(self, rule_set: RuleSet) -> HoldSummary:
+        """Return the changes that are held on at least one node (U39)."""
+        nodes = [node for node in self.inventory.nodes if rule_set.holds and node.id not in self.inventory.removed_ids]
+        return HoldSummary.build(
+            [render(data, rule_set, self.now).held for data in self.read_nodes(nodes, rule_set.watched_keys)]
+        )
+
     def choose_representatives(
         self, nodes: Sequence[Node], rule_set: RuleSet, describe: Callable[[Node], Hashable] = lambda _: None
     ) -> dict[str, Node]:
@@ -103,8 +118,8 @@ class OverrideView:
         To split the groups further, pass a ``describe`` function. Two nodes then share a group only if the function
         returns the same value for both.
         """
-        # Do not group nodes while a change is blocked, because each node may be keeping different overrides.
-        if len(nodes) < 2 or rule_set.attempts or not self.is_tracker_current(self.now):
+        # Do not group nodes while a change is held, because each node may be keeping different overrides.
+        if len(nodes) < 2 or rule_set.holds or not self.is_tracker_current(self.now):
             return {node.id: node for node in nodes}
         scopes = {rule.scope for rule in (*rule_set.rules, *rule_set.former_rules)}
 

@@ -18,13 +18,6 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, form
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import get_value, is_prefix
-from configdb_sync.core.overrides.blocking import (
-    FAILURE_HINT,
-    UNFINISHED_CAUSE,
-    UNFINISHED_HINT,
-    describe_unstoppable,
-    is_for_missing_service,
-)
 from configdb_sync.core.overrides.derived_values import (
     DERIVED_KEYS,
     GLOBALS,
@@ -37,10 +30,15 @@ from configdb_sync.core.overrides.desired_options import find_blocking_entries, 
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.hidden_results import find_hidden_results
+from configdb_sync.core.overrides.holds import (
+    FAILURE_HINT,
+    UNFINISHED_HINT,
+    describe_unstoppable,
+)
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
-from configdb_sync.core.overrides.rendering import Rendering, get_block_value
+from configdb_sync.core.overrides.rendering import Rendering, get_block_value, is_for_missing_service
 from configdb_sync.core.overrides.rules import FailedValue, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
@@ -111,14 +109,14 @@ def find_state_warnings(
     Two cases produce no warning here:
 
     - A rule is shadowed by a more specific rule, such as a role's rule by a node's rule. This is normal.
-    - An override is blocked because its rollout failed or did not finish. ``find_blocked_change_warnings`` reports it.
+    - An override is held because its rollout failed or did not finish. ``find_hold_warnings`` reports it.
     """
     if overrides is None:
         overrides = [*rendering.rules, *rendering.data.raw]
         yield from find_blocking_entry_warnings(rendering)
     for override in overrides:
         node_state = compute_state(rendering, override)
-        if not node_state.is_problem or node_state.has_failed or node_state.cause == UNFINISHED_CAUSE:
+        if not node_state.is_problem or node_state.is_held:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
         if isinstance(override, Rule):
@@ -151,26 +149,24 @@ def describe_failure(failure: FailedValue, subject: str) -> str:
 
 
 def describe_unfinished_change(key: KeyPath) -> str:
-    """Return a message that explains that a change is blocked by an unfinished rollout, and how to continue."""
-    return f"{describe_change(key)} is blocked until a rollout succeeds; {UNFINISHED_HINT}"
+    """Return a message that explains that a change is held by an unfinished rollout, and how to continue."""
+    return f"{describe_change(key)} is held until a rollout succeeds; {UNFINISHED_HINT}"
 
 
-def find_blocked_change_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each change that is blocked on the node because its rollout has not succeeded (U39)."""
-    blocked = rendering.blocked_changes
-    for failure in blocked.failures:
-        if failure.unstoppable is None:
-            subject = f"{describe_change(failure.key)} is blocked, because it"
-            yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, subject))
-    for key in blocked.unfinished_keys:
+def find_hold_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each change that is held on the node because its rollout has not succeeded (U39)."""
+    held = rendering.held
+    for failure in held.failures:
+        subject = describe_change(failure.key) + ("" if failure.unstoppable else " is held, because it")
+        source = failure.unstoppable.data_source if failure.unstoppable else None
+        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, subject), data_source=source)
+    for key in held.unfinished_keys:
         yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
-    for address in sorted(blocked.unstoppable):
-        key, attempt = (address.key,), blocked.raw[address]
-        kind, event = WarningKind.UNFINISHED, "has not passed a rollout"
-        if attempt.failure and attempt.needs_retry:
-            kind, event = WarningKind.FAILED, f"failed {attempt.failure.circumstances}"
-        message = f"{describe_change(key)} {event}; {describe_unstoppable(address)}"
-        yield OverrideWarning(kind, key, message, address.levels, address.data_source)
+    for address in sorted(
+        {raw.address for raw in held.unstoppable} - {failure.unstoppable for failure in held.failures}
+    ):
+        message = f"{describe_change((address.key,))} has not passed a rollout; {describe_unstoppable(address)}"
+        yield OverrideWarning(WarningKind.UNFINISHED, (address.key,), message)
 
 
 def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:

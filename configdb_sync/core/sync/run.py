@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TypeVar
 
 from configdb_sync.basics.common import failpoints
@@ -23,6 +24,7 @@ from configdb_sync.core.inventory.storage import (
     load_inventory,
     read_remembered_data_sources,
 )
+from configdb_sync.core.overrides.holds import may_need_update
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
@@ -73,6 +75,8 @@ class Run(RunInputs):
         deadline: The time limit, or None for no limit.
         can_forget_nodes: Whether removed nodes can be detected reliably. If so, hints may suggest ``node forget``.
         tracker: Tracks the deployment state of the overrides that the sync writes (U34).
+        update_holds: Calls ``HoldEditor.update`` under the sync's lock (U39). Its argument is a
+            ``WriteAccess.check_writable``.
     """
 
     run_id: str
@@ -86,6 +90,7 @@ class Run(RunInputs):
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: KeyTracker | None = None
+    update_holds: Callable[[Callable[[str], None]], None] = lambda _check_writable: None
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
@@ -162,6 +167,9 @@ class Run(RunInputs):
             work = plan_node(context, snapshot)
             if expected_plan is not None:
                 expected_plan.check(work.plan)
+            if self.tracker is not None and work.rendering is not None and self.source.supports_writes:
+                with self.optional_steps.attempt(Step.TRACKING):
+                    self.tracker.save_overrides(work.rendering)
             report = apply_node(work)
             failpoints.hit("node-done")
             return report
@@ -184,6 +192,13 @@ class Run(RunInputs):
             with self.optional_steps.guard(Step.HISTORY):
                 node_ids = self.journal.sort_by_last_sync(node_ids)
         context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
+        with self.optional_steps.attempt(Step.ROLLOUTS):
+            storage, rules = context.remote.overrides, context.rules
+            # The rollout has just done this, and repeating it for each batch would read all nodes every time.
+            is_batch = self.options.is_narrowed and rules.rule_set.rollout_values
+            if not is_batch and may_need_update(rules.rule_set, partial(storage.read_raw_overrides, ()), rules.now):
+                self.update_holds(context.remote.check_owner_active)
+                rules.reload(storage)
         if self.journal is not None:
             with self.optional_steps.guard(Step.HISTORY):
                 self.journal.record_selection(node_ids)

@@ -49,7 +49,7 @@ class TableSet:
         return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
-STORE_TABLES = TableSet(_MIGRATIONS, "v0007", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet(_MIGRATIONS, "v0008", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
 """The tables of the state database."""
 
 

@@ -21,7 +21,7 @@ from configdb_sync.infrastructure.store.bootstrap import TableSet, lock_schema
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.encryption import EncryptedTable
 from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
-from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS, RUN_REPORTS, RUNS
+from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS, OVERRIDE_VERSIONS, RUN_REPORTS, RUNS
 
 _READER_TIMEOUT_SECONDS = 30.0
 _POLL_SECONDS = 0.2
@@ -79,6 +79,7 @@ def delete_stored_diffs(database: Database, environment_id: int, data_sources: C
 
     - The reports of all syncs in the environment.
     - The diffs of the findings about ``data_sources``.
+    - The environment's stored override versions. A hold then copies the values in the nodes' files instead.
 
     The sync runs and the findings themselves are kept.
     """
@@ -90,6 +91,7 @@ def delete_stored_diffs(database: Database, environment_id: int, data_sources: C
     def delete_rows(connection: Connection) -> None:
         connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run.in_(run_ids)))
         connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.in_(finding_ids)))
+        connection.execute(sa.delete(OVERRIDE_VERSIONS).where(OVERRIDE_VERSIONS.c.environment == environment_id))
 
     database.write(delete_rows)
 

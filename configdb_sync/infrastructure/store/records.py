@@ -454,14 +454,26 @@ def load_environment_records(database: Database, environment_id: int) -> dict[st
 
 def load_edited_keys(database: Database, environment_id: int, node_id: str) -> set[KeyPath]:
     """Return the keys that were edited on a node outside a deployment and then uploaded to ConfigDB (U36)."""
+    records = _load_newest_records(database, environment_id, node_id)
+    return {key for record in records.values() for key in record.values_before_edits}
+
+
+def load_written_values(database: Database, environment_id: int, node_id: str) -> dict[str, dict[str, JsonOrAbsent]]:
+    """Return the overridden top-level values that a sync last wrote to a node's files, by data source."""
+    return {
+        data_source: {key: state.written_values[-1] for key, state in record.overridden.items()}
+        for data_source, record in _load_newest_records(database, environment_id, node_id).items()
+    }
+
+
+def _load_newest_records(database: Database, environment_id: int, node_id: str) -> dict[str, Record]:
     query = (
         sa.select(RECORDS.c.data_source, RECORDS.c.body)
         .where(RECORDS.c.environment == environment_id, RECORDS.c.node == node_id)
         .order_by(RECORDS.c.number)
     )
     rows = database.read(lambda connection: connection.execute(query).all())
-    newest_bodies = {row.data_source: row.body for row in rows}
-    return {key for body in newest_bodies.values() for key in decode_record(body).values_before_edits}
+    return {row.data_source: decode_record(row.body) for row in rows}
 
 
 def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:

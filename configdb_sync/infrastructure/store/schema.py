@@ -216,6 +216,15 @@ TRACKED_NODES = sa.Table(
 ``stamp`` is a random number that changes whenever the row is updated.
 """
 
+OVERRIDE_VERSIONS = sa.Table(
+    "override_versions",
+    metadata,
+    sa.Column("environment", sa.Integer, primary_key=True),
+    sa.Column("number", sa.BigInteger, primary_key=True, autoincrement=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
+)
+"""The overrides that the digests in ``TRACKED_NODES`` stand for (U39). A later row has a higher ``number``."""
+
 ROLLOUTS = sa.Table(
     "rollouts",
     metadata,
@@ -236,6 +245,7 @@ ENCRYPTED_TABLES = (
     EncryptedTable(FINDING_CHANGES),
     EncryptedTable(WATCH_ROUNDS),
     EncryptedTable(TRACKED_NODES),
+    EncryptedTable(OVERRIDE_VERSIONS),
     EncryptedTable(ROLLOUTS),
 )
 """The tables with columns that can be encrypted (U30)."""

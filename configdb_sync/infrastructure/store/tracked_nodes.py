@@ -10,7 +10,7 @@ identifies the ConfigDB contents that the counts were computed from.
 from __future__ import annotations
 
 import zlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -21,7 +21,7 @@ from configdb_sync.basics.common.clock import generate_request_id
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.erased_nodes import select_erased_ids
 from configdb_sync.infrastructure.store.removed_nodes import select_removed_ids
-from configdb_sync.infrastructure.store.schema import FINGERPRINTS, TRACKED_NODES
+from configdb_sync.infrastructure.store.schema import FINGERPRINTS, OVERRIDE_VERSIONS, TRACKED_NODES, get_next_number
 
 _VALIDITY_MARKER_SOURCE = ""
 """The ``source`` value of the row in ``FINGERPRINTS`` that holds the validity marker of the cached key counts.
@@ -113,6 +113,31 @@ class TrackedNodeStore:
         if node_id is not None:
             statement = statement.where(TRACKED_NODES.c.node == node_id)
         self.database.write(lambda connection: connection.execute(statement))
+        if not self.read_stamp():
+            self.delete_versions(self.load_versions())
+
+    def load_versions(self) -> dict[int, bytes]:
+        """Return the serialized override versions by row number, newest first (U39)."""
+        query = sa.select(OVERRIDE_VERSIONS).filter_by(environment=self.environment_id)
+        rows = self.database.read(lambda connection: connection.execute(query.order_by(sa.desc("number"))).all())
+        return {row.number: row.body for row in rows}
+
+    def add_versions(self, bodies: Collection[bytes]) -> None:
+        """Store serialized override versions. The caller must hold the environment lock."""
+
+        def insert_rows(connection: Connection) -> None:
+            numbered = enumerate(bodies, get_next_number(connection, OVERRIDE_VERSIONS.c.number))
+            rows = [{"environment": self.environment_id, "number": number, "body": body} for number, body in numbered]
+            connection.execute(sa.insert(OVERRIDE_VERSIONS), rows)
+
+        if bodies:
+            self.database.write(insert_rows)
+
+    def delete_versions(self, numbers: Collection[int]) -> None:
+        """Delete override versions by row number."""
+        statement = sa.delete(OVERRIDE_VERSIONS).filter_by(environment=self.environment_id, number=sa.bindparam("row"))
+        if numbers:
+            self.database.write(lambda connection: connection.execute(statement, [{"row": row} for row in numbers]))
 
     def count_keys(self) -> DeploymentCounts:
         """Return the number of overridden keys in each state, summed over all but the removed and erased nodes."""

@@ -56,6 +56,7 @@ _DISPOSABLE_TABLES = frozenset(
         schema.FINDING_CHANGES,
         schema.FINGERPRINTS,
         schema.LEASES,
+        schema.OVERRIDE_VERSIONS,
         schema.REMOVED_NODES,
         schema.TRACKED_NODES,
         schema.WATCH_ROUNDS,

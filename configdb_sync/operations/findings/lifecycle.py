@@ -18,7 +18,7 @@ from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.overrides.blocking import BlockedChanges
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
@@ -41,14 +41,14 @@ from configdb_sync.operations.findings.detection import (
     is_unreadable,
 )
 from configdb_sync.operations.findings.model import (
-    BLOCKED_KINDS,
     DIFFERING_FILE_KINDS,
     FILE_KINDS,
     FUEL_KINDS,
+    HOLD_KINDS,
     Finding,
     FindingKind,
 )
-from configdb_sync.operations.findings.overrides import OverrideFindings, collect_blocked_findings, find_stale_values
+from configdb_sync.operations.findings.overrides import OverrideFindings, collect_hold_findings, find_stale_values
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
 if TYPE_CHECKING:
@@ -251,13 +251,13 @@ def record_interrupted_batch(store: FindingStore, environment_id: int, open_batc
     store.save(environment_id, findings, lambda finding: finding.kind is kind)
 
 
-def record_blocked_changes(store: FindingStore, environment_id: int, blocked: BlockedChanges) -> None:
-    """Open a finding for each change that is blocked because its rollout failed or did not finish (U39).
+def record_held_changes(store: FindingStore, environment_id: int, held: HoldSummary) -> None:
+    """Open a finding for each change that is held because its rollout failed or did not finish (U39).
 
-    If a change is no longer blocked, its finding is resolved.
+    If a change is no longer held, its finding is resolved.
     """
-    findings = collect_blocked_findings(environment_id, blocked)
-    store.save(environment_id, findings, lambda finding: finding.kind in BLOCKED_KINDS)
+    findings = collect_hold_findings(environment_id, held)
+    store.save(environment_id, findings, lambda finding: finding.kind in HOLD_KINDS)
 
 
 def record_missed_stages(store: FindingStore, environment_id: int, text: str | None) -> None:

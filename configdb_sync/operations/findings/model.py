@@ -15,7 +15,7 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.core.overrides.blocking import FAILURE_HINT, NOT_BLOCKED
+from configdb_sync.core.overrides.holds import FAILURE_HINT, NOT_HELD
 from configdb_sync.errors import identify_cause
 
 
@@ -59,9 +59,9 @@ JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRU
 """The finding kinds that are derived from the rollout journal. They set the environment's status to ``ERROR``."""
 FUEL_KINDS = JOURNAL_KINDS | {FindingKind.STAGE_MISSED, FindingKind.PLUGIN_DISABLED}
 """The finding kinds that come from Nailgun or the rollout journal. A sync plan cannot detect them."""
-BLOCKED_KINDS = frozenset({FindingKind.VALUE_FAILED, FindingKind.ROLLOUT_UNFINISHED})
-"""The finding kinds that explain why a change is blocked from reaching nodes (U39)."""
-ROLLOUT_KINDS = JOURNAL_KINDS | BLOCKED_KINDS | {FindingKind.STAGE_MISSED}
+HOLD_KINDS = frozenset({FindingKind.VALUE_FAILED, FindingKind.ROLLOUT_UNFINISHED})
+"""The finding kinds that explain why a change is held (U39)."""
+ROLLOUT_KINDS = JOURNAL_KINDS | HOLD_KINDS | {FindingKind.STAGE_MISSED}
 """The finding kinds that result from a deployment.
 
 These findings are detected and posted to the Fuel UI even if the watcher is not running. The ``status`` command shows
@@ -81,7 +81,7 @@ HEADLINES = {
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "overrides hide values that Fuel has changed",
     FindingKind.VALUE_FAILED: "a change failed",
-    FindingKind.ROLLOUT_UNFINISHED: "changes are blocked until a rollout succeeds",
+    FindingKind.ROLLOUT_UNFINISHED: "changes are held until a rollout succeeds",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.ROLE_MISMATCH: "node roles differ between the Hiera files and Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
@@ -193,8 +193,8 @@ def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
 
 
 def can_spread(finding: Finding) -> bool:
-    """Return whether a finding reports a failed value that cannot be blocked (U39)."""
-    return finding.kind is FindingKind.VALUE_FAILED and NOT_BLOCKED in finding.text
+    """Return whether a finding reports a failed value that cannot be held (U39)."""
+    return finding.kind is FindingKind.VALUE_FAILED and NOT_HELD in finding.text
 
 
 def is_irreversible(finding: Finding) -> bool:

@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.blocking import BlockedChanges
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.rules import Attempt, AttemptedValue, Rule, Scope
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.warnings import (
     WarningKind,
     advise_forgetting,
@@ -25,14 +25,13 @@ from configdb_sync.core.overrides.warnings import (
 )
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.errors import DecisionRequiredError
-from configdb_sync.operations.findings.model import BLOCKED_KINDS, Finding, FindingKind
+from configdb_sync.operations.findings.model import Finding, FindingKind
 
 _PER_OVERRIDE_KINDS = {
     WarningKind.BLOCKED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
     WarningKind.SHADOWED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
     WarningKind.EXPIRED: FindingKind.OVERRIDE_EXPIRED,
 }
-_BLOCKED_WARNINGS = frozenset({WarningKind.FAILED, WarningKind.UNFINISHED})
 _PER_NODE_KINDS = {
     WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
     WarningKind.GLOBALS_STALE: FindingKind.GLOBALS_STALE,
@@ -68,17 +67,17 @@ class OverrideFindings:
         rules: The stored rules.
         raw: The addresses of the stored raw overrides.
         nodes: The nodes in the environment's inventory.
-        attempts: The rollout attempts that are recorded in the rules document.
+        held: The changes that are held on at least one node.
     """
 
     plan: Plan
     rules: Sequence[Rule] = ()
     raw: Sequence[RawAddress] = ()
     nodes: Sequence[Node] = ()
-    attempts: Sequence[Attempt] = ()
+    held: HoldSummary = field(default_factory=HoldSummary)
 
     def collect(self) -> list[Finding]:
-        """Return the findings for ineffective overrides, blocked changes, and outdated values on the nodes.
+        """Return the findings for ineffective overrides, held changes, and outdated values on the nodes.
 
         For example, a value is outdated if a raw override preserves an old password that Fuel has since changed.
         """
@@ -86,15 +85,11 @@ class OverrideFindings:
             *self._find_ineffective_overrides(),
             *self._find_orphans(),
             *find_stale_values(self.plan.environment, self.plan.nodes),
-            *self._find_blocked_changes(),
+            *collect_hold_findings(self.plan.environment, self.held),
         ]
 
     def must_stay_open(self, finding: Finding) -> bool:
         """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
-        if finding.kind in BLOCKED_KINDS:
-            blocked_keys = {format_key(value.key) for attempt in self.attempts for value in attempt.values}
-            has_erased_nodes = any(node.is_undeployed for node in self.plan.nodes)
-            return (has_erased_nodes or bool(self._unexamined_nodes)) and finding.key in blocked_keys
         if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
         finding_fields = (finding.data_source, finding.level, finding.key)
@@ -167,26 +162,6 @@ class OverrideFindings:
         data_source, level, key = override.finding_fields
         return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
 
-    def _find_blocked_changes(self) -> list[Finding]:
-        """Return a finding for each change that the plan reports as blocked on at least one node."""
-        warnings = {
-            warning for node in self.plan.nodes for warning in node.warnings if warning.kind in _BLOCKED_WARNINGS
-        }
-        values: dict[AttemptedValue, Attempt] = {}
-        for attempt in self.attempts:
-            for value in attempt.values:
-                for warning in (warning for warning in warnings if warning.key == value.key):
-                    if warning.kind is WarningKind.UNFINISHED:
-                        values.setdefault(value, replace(attempt, failure=None))
-                    elif attempt.failure and attempt.failure.circumstances in warning.message:
-                        values[value] = replace(attempt, is_corrected=False)
-        unstoppable = frozenset(
-            RawAddress(warning.data_source, warning.scope, warning.key[0])
-            for warning in warnings
-            if warning.data_source and not isinstance(warning.scope, Scope)
-        )
-        return collect_blocked_findings(self.plan.environment, BlockedChanges(values=values, unstoppable=unstoppable))
-
 
 def find_stale_values(environment_id: int, nodes: Iterable[NodePlan]) -> Iterator[Finding]:
     """Yield a finding for each outdated value on a node, such as an old value that an override preserves."""
@@ -197,19 +172,19 @@ def find_stale_values(environment_id: int, nodes: Iterable[NodePlan]) -> Iterato
                 yield Finding(environment_id, kind, warning.message, node.node, source, key=key)
 
 
-def collect_blocked_findings(environment_id: int, blocked: BlockedChanges) -> list[Finding]:
-    """Return findings for the changes that are blocked by earlier rollouts (U39).
+def collect_hold_findings(environment_id: int, held: HoldSummary) -> list[Finding]:
+    """Return findings for the changes that are held after earlier rollouts (U39).
 
     If a value failed in a rollout, a ``value-failed`` finding states where, when and why. If the rollout of a change
     did not finish, the finding is ``rollout-unfinished``.
     """
     findings = []
-    for failure in blocked.failures:
+    for failure in held.failures:
         text = f"{failure.label} failed {failure.circumstances}"
         if failure.unstoppable:
             text = describe_failure(failure, failure.label)
         findings.append(Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key)))
-    for key in blocked.unfinished_keys:
+    for key in held.unfinished_keys:
         text = describe_unfinished_change(key)
         findings.append(Finding(environment_id, FindingKind.ROLLOUT_UNFINISHED, text, key=format_key(key)))
     return findings

@@ -77,7 +77,7 @@ class ProgressReader:
                 matrix_version,
                 self.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
                 rule_set.revision,
-                rule_set.attempts,
+                rule_set.holds,
                 TrackedNodeStore(self.history.database, environment_id).read_stamp(),
                 [rule.is_expired(self.history.clock.now()) for rule in rule_set.rules],
             )

@@ -40,7 +40,7 @@ GAUGES = {
         "Whether the last watch cycle succeeded. A cycle skipped during a sync or deployment counts as a success"
     ),
     "findings": "Open findings",
-    "failed_value_info": "One series (always 1) for each override value that is blocked because its deployment failed",
+    "failed_value_info": "One series (always 1) for each override value that is held because its deployment failed",
     "nodes": "Nodes in the environment",
     "nodes_failed": "Nodes whose last sync or check failed",
     "keys_drifted": "Keys that were changed on a node since its last sync",

@@ -268,7 +268,8 @@ class Watch:
                 tracker.store.save_validity_marker(None)
             storage, inventory = view.storage, view.inventory
             rule_set, raw_addresses = storage.read_rules(), storage.list_raw_addresses(inventory)
-        return OverrideFindings(plan, rule_set.rules, raw_addresses, inventory.nodes, rule_set.attempts), key_states
+            held = view.summarize_holds(rule_set)
+        return OverrideFindings(plan, rule_set.rules, raw_addresses, inventory.nodes, held), key_states
 
     def _save_skipped_round(self, environment_id: int, started_at: datetime, text: str) -> WatchResult:
         return self._save_round(WatchRound(environment_id, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)

@@ -39,17 +39,19 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.attempts import AttemptEditor
-from configdb_sync.core.overrides.blocking import BlockedChanges
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.hold_editor import HoldEditor
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.node_data import NodeData
+from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES, Change, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides, list_versions
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.pending import digest_files
+from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
@@ -101,13 +103,15 @@ class BeforeBatch(RolloutListener):
 
 @dataclass
 class MemoryView:
-    """Stands in for an ``OverrideView`` and its inventory. ``data`` is by node ID, and ``stored`` has the attempts."""
+    """Stands in for an ``OverrideView`` and its inventory. ``data`` is by node ID, and ``stored`` has the holds."""
 
     clock: ManualClock
     data: dict[str, NodeData] = field(default_factory=dict)
     rules: dict[tuple[str, KeyPath], Rule] = field(default_factory=dict)
     history: list[Change] = field(default_factory=list)
     stored: RuleSet = NO_RULES
+    load_tracked: Callable[[], Mapping[str, TrackedNode]] = dict
+    load_versions: Callable[[], Mapping[int, bytes]] = dict
     base_masker = MASKER
 
     inventory = property(lambda self: self)
@@ -116,6 +120,12 @@ class MemoryView:
 
     def read_rules(self) -> RuleSet:
         return replace(self.stored, rules=tuple(self.rules.values()), history=tuple(self.history))
+
+    def open_deployed(self, rule_set: RuleSet) -> DeployedOverrides:
+        return DeployedOverrides(rule_set, self.now, self.load_tracked(), self.load_versions, self._read_files)
+
+    def _read_files(self, node_id: str) -> Documents:
+        return self.data[node_id].rendered
 
     def load_masker(self, _rule_set: RuleSet) -> Masker:
         return MASKER
@@ -148,7 +158,9 @@ class MemoryCloud:
         self.unsyncable_ids: set[str] = set()
         self.options = PlanOptions(BatchSize.parse("100%"))
         self.selected_ids: Collection[str] | None = None
-        self._view = MemoryView(self.clock)
+        self._view = MemoryView(
+            self.clock, load_tracked=self.tracker.load, load_versions=self.tracker.store.load_versions
+        )
         self._option_check: PlanOptionCheck | None = None
         for task in ("pre_hiera_config", "nova", "create_resources", "update_hosts"):
             self.engine.add_task(task, ["/.*/"])
@@ -169,7 +181,6 @@ class MemoryCloud:
     def override(self, key: str, value: Any, node_ids: str) -> None:
         """Set a rule for each of the nodes, or remove it if the value is None."""
         path, rules, now = parse_key(key), self._view.rules, self.clock.now()
-        before = self._view.read_rules()
         removed = tuple(rules.pop((node_id, path)) for node_id in node_ids if (node_id, path) in rules)
         added = tuple(
             Rule(scope=Scope("node", node_id), key=path, value=value, author="alice", created_at=now)
@@ -179,7 +190,7 @@ class MemoryCloud:
         revision = len(self._view.history) + 1
         change = Change(revision=revision, action="set", author="alice", time=now, removed=removed, added=added)
         self._view.history.append(change)
-        self._view.stored = self._build_attempt_editor(before).update()
+        self.change_holds(HoldRequest(HoldEditor.update))
 
     def deploy_in_fuel(self) -> None:
         """Have Fuel run all tasks on all nodes at once, after a sync, and then restart the services."""
@@ -203,6 +214,7 @@ class MemoryCloud:
                 reports.append(NodeReport(NodePlan(node_id), problems=(NodeError("the disk is full"),)))
                 continue
             rendering = render(self._view.data[node_id], self._view.read_rules(), self.clock.now())
+            self.tracker.store.add_versions([version.encode() for version in list_versions(rendering)])
             tracked_keys = [entry.key for entry in tracked.get(node_id, ())]
             observed = observe_keys(rendering, rendering.stored, rendering.effective, tracked_keys)
             observations.append(NodeObservation(node_id, observed, is_new))
@@ -211,6 +223,7 @@ class MemoryCloud:
             reports.append(NodeReport(NodePlan(node_id)))
         since = find_first_usable_id(self.client.list_transactions(ENVIRONMENT_ID), None)
         self.tracker.record_sync(observations, stage, since)
+        self.tracker.delete_unused_versions()
         return Report("run", ENVIRONMENT_ID, self.clock.now(), 0, EnvironmentChange(False, "", ()), tuple(reports))
 
     def deploy(
@@ -250,7 +263,7 @@ class MemoryCloud:
     def build_finisher(self) -> NewNodeFinisher:
         """Return the background job that follows a deployment by Fuel."""
         services, health = ServiceSupervisor(self.bus.services), HealthMonitor(self.bus.services, self.clock)
-        return NewNodeFinisher(self.tracker, self.transactions.journal, services, health, self.change_attempts)
+        return NewNodeFinisher(self.tracker, self.transactions.journal, services, health, self.change_holds)
 
     def deploy_until(self, owner: type, method: str, **options: Any) -> None:
         """Run a rollout that is killed when it is about to call a method."""
@@ -293,7 +306,7 @@ class MemoryCloud:
 
     def plan(self) -> RolloutPlan:
         conditions = self.transactions.find_conditions()
-        nodes = self.finder.find(self.view, conditions, admission=self.options.admission, with_values=True)
+        nodes = self.finder.find(self.view, conditions, options=self.options, with_values=True)
         services = self.bus.services
         inspect_options = partial(
             OptionInspector(services).inspect_options, roles={node.id: node.roles for node in self._view.nodes}
@@ -307,7 +320,7 @@ class MemoryCloud:
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         conditions = self.transactions.find_conditions()
         selected = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-        nodes = self.finder.find(self.view, selected, admission=replace(self.options, is_retry=False).admission)
+        nodes = self.finder.find(self.view, selected, options=replace(self.options, is_retry=False))
         if self._option_check:
             nodes = list(map(self._option_check.hide_skipped_keys, nodes))
         return {changes.node.id: changes for changes in nodes}
@@ -316,18 +329,19 @@ class MemoryCloud:
         node_keys = [(self._view.data[node_id].node, key) for node_id, key in keys]
         return find_causes(self._view.history, node_keys, self.clock.now())
 
-    def change_attempts(self, request: AttemptRequest) -> BlockedChanges:
-        editor = self._build_attempt_editor(self._view.read_rules(), request.node_ids)
-        self._view.stored = RuleSet.from_document(request.edit(editor).to_document())
-        return editor.summarize(self._view.stored)
+    def change_holds(self, request: HoldRequest) -> HoldSummary:
+        editor = self._build_hold_editor(request.node_ids)
+        request.edit(editor)
+        self._view.stored = RuleSet.from_document(editor.rule_set.to_document())
+        return editor.summarize()
 
     def refresh(self) -> None:
         self.tracker.refresh(self.client, self.transactions.journal.find_own_transaction)
 
-    def _build_attempt_editor(self, before: RuleSet, node_ids: Collection[str] | None = None) -> AttemptEditor:
+    def _build_hold_editor(self, node_ids: Collection[str] | None = None) -> HoldEditor:
         view = self._view
         nodes = [view.data[node_id] for node_id in node_ids or view.data]
-        return AttemptEditor(before, view.read_rules(), nodes, self.tracker.list_keys(), view.now, MASKER)
+        return HoldEditor(nodes, view.open_deployed(view.read_rules()), MASKER)
 
     def _add_node(self, node: Node) -> None:
         option_types = TYPES_BY_ROLE[node.roles[0]]

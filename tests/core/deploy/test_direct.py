@@ -351,7 +351,7 @@ class TestInterruption:
         with interrupt, pytest.raises(KeyboardInterrupt):
             fuel.env.deploy()
         fuel.env.deploy(check="false")
-        assert [status.progress.split()[0] for status in fuel.env.overrides.list()] == ["blocked"]
+        assert [status.progress.split()[0] for status in fuel.env.overrides.list()] == ["held"]
 
     @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
     def test_batch_stays_open_until_it_is_safe(self, controllers: MemoryCloud, missing: str) -> None:

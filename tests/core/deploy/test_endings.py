@@ -55,7 +55,7 @@ def test_rollback(computes: MemoryCloud) -> None:
         "Problem: unhealthy on node 1 after the change: nova-api; see /var/log/nova/ on the node",
         "Rolled back, and as healthy as before: node 1",
         "Not started: nodes 2, 3",
-        f'Blocked: {OPTION} = "bad" will not be applied to more nodes',
+        f'Held: {OPTION} = "bad" will not be applied to more nodes',
         (
             "Next: correct the override, or revert it with `configdb-sync history undo 1`. Then run"
             " `configdb-sync deploy` with the same options."

@@ -172,14 +172,14 @@ def test_failed_removal_is_blocked_and_shown(fuel: FuelCloud, duration: str | No
     fuel.cloud.cli("watch")
     status = fuel.cloud.cli("status", "--exit-code")
     assert (status.code, f"the removal of {KEY} failed" in " ".join(status.err.split())) == (ExitCode.PARTIAL, True)
-    assert f"The removal of {KEY} is blocked" in " ".join(fuel.cloud.cli("override", "list").err.split())
+    assert f"The removal of {KEY} is held" in " ".join(fuel.cloud.cli("override", "list").err.split())
 
 
 def test_rollout_that_is_killed_between_batches_is_shown_until_it_is_continued(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(KEY, 600, role="compute")
     with pytest.raises(KeyboardInterrupt):
         fuel.env.deploy(listener=BeforeBatch(2, mock.Mock(side_effect=KeyboardInterrupt)))
-    assert "blocked until a rollout succeeds" in " ".join(fuel.cloud.cli("status").err.split())
+    assert "held until a rollout succeeds" in " ".join(fuel.cloud.cli("status").err.split())
     assert list_values_after_scale_out(fuel) == [600, None, None]
     assert "rollout-unfinished" in fuel.cloud.cli("watch").out
     assert "has not succeeded yet" in " ".join(fuel.cloud.cli("override", "list").err.split())
@@ -228,7 +228,7 @@ def test_failure_that_0_1_2_has_stored_keeps_blocking_until_a_retry(fuel: FuelCl
             "allowed_ids": ["2"],
             "fallbacks": document["history"][0]["added"],
         }
-        old_document = {name: value for name, value in document.items() if name not in {"attempts", "stable"}}
+        old_document = {name: value for name, value in document.items() if name not in {"holds", "rollout_values"}}
         old_document |= {"version": 2, "failures": [failure]}
         storage.client.put_overrides(fuel.env.id, (), storage.definitions["bookkeeping"], old_document)
     assert fuel.env.deploy().exit_code == ExitCode.PARTIAL
@@ -236,7 +236,7 @@ def test_failure_that_0_1_2_has_stored_keeps_blocking_until_a_retry(fuel: FuelCl
     assert fuel.deploy(retry=True).deployed_ids == ("3", "4")
 
 
-def test_mapping_that_is_blocked_with_a_rule_does_not_uncover_a_third_rule(fuel: FuelCloud) -> None:
+def test_held_mapping_does_not_delay_a_rule_on_another_option(fuel: FuelCloud) -> None:
     other_title = "DEFAULT/report_interval"
     break_nova_with(fuel, BAD)
     fuel.env.overrides.set(KEY, BAD, node=[2, 3])
@@ -245,7 +245,7 @@ def test_mapping_that_is_blocked_with_a_rule_does_not_uncover_a_third_rule(fuel:
     fuel.env.overrides.set("configuration.nova_config", mapping, node=[2, 3])
     fuel.env.overrides.set(format_option_key(other_title), 7, role="compute")
     fuel.engine.deploy_changes(force=True)
-    assert {NEW_OPTION, other_title}.isdisjoint(fuel.get_node(3).options)
+    assert [fuel.get_node(3).options.get(title) for title in (NEW_OPTION, other_title)] == [None, 7]
 
 
 class TestRawOverride:

@@ -13,7 +13,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.attempts import AttemptEditor
+from configdb_sync.core.overrides.hold_editor import HoldEditor
 from configdb_sync.errors import BusyError, UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 
@@ -29,8 +29,7 @@ def deploy_value(cloud: MemoryCloud, key: str, value: Any, **options: Any) -> Ex
 
 
 def list_failures(cloud: MemoryCloud) -> list[str]:
-    attempts = cloud.view.read_rules().attempts
-    return [value.label for attempt in attempts for value in attempt.values if attempt.failure]
+    return [value.label for change in cloud.view.read_rules().failures for value in change.values]
 
 
 @both_kinds
@@ -183,7 +182,7 @@ def test_repair_that_fails_does_not_blame_the_value_that_had_passed(computes: Me
 
 def test_change_stays_blocked_and_is_rolled_back_if_its_failure_cannot_be_recorded(computes: MemoryCloud) -> None:
     computes.override(OPTION, BAD, "123")
-    with mock.patch.object(AttemptEditor, "fail", side_effect=BusyError("locked")):
+    with mock.patch.object(HoldEditor, "fail_batch", side_effect=BusyError("locked")):
         report = computes.deploy()
     assert report.rolled_back_ids == ("1",)
     assert "could not be recorded" in report.errors[-1].message

@@ -11,7 +11,7 @@ import pytest
 from configdb_sync.api import ExitCode
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.blocking import NOT_BLOCKED
+from configdb_sync.core.overrides.holds import NOT_HELD
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 from tests.core.deploy.test_unverified_changes import deploy_unverified, run_job
@@ -51,7 +51,7 @@ class TestRawOverrideOfANewKey:
         (notification,) = (entry["message"] for entry in fuel.nailgun.notifications if "failed" in entry["message"])
         commands = set()
         for text in (*texts, cli("status").err, notification):
-            assert (NOT_BLOCKED in " ".join(text.split()), "will not be applied" in text) == (True, False), text
+            assert (NOT_HELD in " ".join(text.split()), "will not be applied" in text) == (True, False), text
             commands.update(re.findall(r"`configdb-sync (config rm-override [^`\n]*)`", text) or [""])
         (command,) = commands
         assert cli(*shlex.split(command)).code == ExitCode.OK
@@ -144,7 +144,7 @@ class TestResetSeenByDeploy:
         computes.nailgun.set_all_statuses("discover")
         start = computes.clock.elapsed
         computes.deploy()
-        assert (computes.journal.node_ids, computes.view.read_rules().attempts) == (set(), ())
+        assert (computes.journal.node_ids, computes.view.read_rules().holds) == (set(), ())
         assert computes.clock.elapsed == start
 
     @pytest.mark.parametrize(("status", "is_announced"), [("ready", True), ("discover", False)])

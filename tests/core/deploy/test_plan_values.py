@@ -67,12 +67,12 @@ class TestOldValue:
             == "~ workers: 4 -> 2 (node 1) its override was removed or expired, or an edit was undone"
         )
 
-    def test_is_unknown_once_the_history_has_lost_its_rule(self, computes: MemoryCloud) -> None:
+    def test_does_not_depend_on_the_history(self, computes: MemoryCloud) -> None:
         computes.override("workers", 4, "1")
         computes.deploy()
         computes.override("workers", 5, "1")
         computes.view.history.clear()  # type: ignore[attr-defined]
-        assert read_section(computes.plan()) == "~ workers: (unknown) -> 5 (node 1)"
+        assert read_section(computes.plan()) == "~ workers: 4 -> 5 (node 1)"
 
     def test_is_unknown_if_tasks_may_have_used_another_value(self, computes: MemoryCloud) -> None:
         computes.override("workers", 4, "1")

@@ -116,7 +116,7 @@ class TestOtherLines:
         computes.override(OPTION, 9, "1")
         assert "nova.conf has changed since its service started" in read_plan(computes)
         assert "an unrelated edit to the service's files" in str(computes.deploy().errors[-1])
-        assert "its override is blocked" in read_plan(computes)
+        assert "its override is held" in read_plan(computes)
 
     def test_repeated_section_is_a_warning_unless_fuels_tasks_would_write_the_file(self, computes: MemoryCloud) -> None:
         computes.nodes["1"].repeated_sections = ("libvirt",)

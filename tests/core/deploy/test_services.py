@@ -29,7 +29,7 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
     assert "Completed: node 1\nMay be partially deployed: debug (node 2)\nNot started: node 3\n" in result.out
     assert "Next: revert the change with `configdb-sync history undo" in result.out
     # Nailgun's history shows a complete deployment, which must not count.
-    assert [status.progress for status in fuel.env.overrides.list()] == ["deployed on 1 of 3, blocked on 2"]
+    assert [status.progress for status in fuel.env.overrides.list()] == ["deployed on 1 of 3, held on 2"]
     assert fuel.cloud.cli("history", "undo", "last").code == ExitCode.OK
     assert fuel.list_remaining() == ["1", "2"]
 

@@ -167,6 +167,9 @@ class Tracker:
     def load_digests(self) -> dict[str, dict[Any, str]]:
         return self.digests
 
+    def save_overrides(self, rendering: object, /) -> None:
+        del rendering
+
     def record(self, observations: Any, checks: Any, is_complete: bool, /) -> None:
         self.digests |= {node.node_id: {entry.key: entry.digest for entry in node.keys} for node in observations}
         self.checks, self.is_complete = checks, is_complete

@@ -152,7 +152,7 @@ tests:
             exp_annotations:
               summary: In environment 1, a = 1 failed on node 2
               description: >-
-                Run `configdb-sync status` to see whether the value is blocked. Set a different value, or retry with
+                Run `configdb-sync status` to see whether the value is held. Set a different value, or retry with
                 `configdb-sync deploy --retry --env 1`.
   - name: changes that are not deployed, and an environment where that is unknown
     interval: 5m

@@ -1,10 +1,7 @@
-"""Block a change on all nodes when its rollout starts, and then unblock it for one batch at a time (U39).
+"""Hold a change on all nodes when its rollout starts, and then free one batch at a time (U39).
 
-While a change is blocked on a node, a sync keeps the node's previous overrides. The blocked change is stored in an
-*attempt* record, whose life cycle is described in ``core.overrides.attempts``.
-
-Only the first step, which blocks the change, is essential for safety. If a later step fails or never runs, the change
-remains blocked on all nodes whose batch has not started.
+Only the first step is essential for safety. If a later step fails or never runs, all nodes whose batch has not started
+keep their values. ``core.overrides.hold_editor`` lists the events.
 """
 
 from __future__ import annotations
@@ -12,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
@@ -21,8 +19,8 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, find_likely_causes
-from configdb_sync.core.overrides.attempts import KeyDigests
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.hold_editor import HoldEditor, KeyDigests
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.errors import ConfigDBSyncError, UnsafeError
@@ -40,35 +38,35 @@ def check_retry(rollout: Rollout) -> None:
         raise UnsafeError(f"{labels[0]} previously failed the `check` command", hint=MISSING_PROBE_HINT)
 
 
-def begin_attempt(rollout: Rollout, plan: RolloutPlan) -> None:
-    """Block the planned changes, so that no node receives them before its batch starts.
+def hold_plan(rollout: Rollout, plan: RolloutPlan) -> None:
+    """Hold the planned keys, so that no node receives the change before its batch starts.
 
-    The changes are not blocked on ``plan.first_ids``, because the rollout is about to sync these nodes. Raises
+    The nodes in ``plan.first_ids`` are freed at once, because the rollout is about to sync them. Raises
     ``ConfigDBSyncError``.
     """
     if plan.is_noop:
         return
-    # Also block the keys that do not need a batch, because they may depend on a key that does. This happens when a rule
+    # Also hold the keys that do not need a batch, because they may depend on a key that does. This happens when a rule
     # on a mapping replaces a rule on one option inside that mapping.
     settled = plan.settled.keys
     keys = index_digests({node_id: (*node_keys, *settled.get(node_id, ())) for node_id, node_keys in plan.keys.items()})
-    request = AttemptRequest(
+    request = HoldRequest(
         lambda editor: editor.begin(rollout.id, keys, plan.first_ids, is_retry=plan.is_retry), _list_top_level(keys)
     )
-    rollout.target.change_attempts(request)
+    rollout.target.change_holds(request)
     rollout.has_started = True
 
 
 def admit_batch(rollout: Rollout, batch: Batch) -> None:
-    """Unblock the planned changes on the nodes of a batch. Raises ``ConfigDBSyncError``."""
+    """Free the nodes of a batch from the holds. Raises ``ConfigDBSyncError``."""
     plan = rollout.report.plan
     if not plan.is_noop:
-        request = AttemptRequest(lambda editor: editor.admit(batch.keys, is_retry=plan.is_retry), node_ids=batch.keys)
-        rollout.target.change_attempts(request)
+        request = HoldRequest(lambda editor: editor.admit(batch.keys, is_retry=plan.is_retry), node_ids=batch.keys)
+        rollout.target.change_holds(request)
 
 
-def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
-    """Record which nodes passed their checks, and unblock the change if the rollout succeeded.
+def end_hold(rollout: Rollout, *, is_final: bool = True) -> None:
+    """Delete the hold if the rollout succeeded. Otherwise, hold the nodes that the change did not reach again.
 
     Errors are added to the report instead of being raised.
 
@@ -78,21 +76,20 @@ def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
     report = rollout.report
     is_complete = not (report.errors or report.undeployed or report.unstarted_ids or report.is_declined)
     has_succeeded = is_final and is_complete
-    passed_keys = {node_id: keys for node_id, keys in rollout.begun_keys.items() if node_id in report.deployed_ids}
+    passed_keys = {key.path for keys in rollout.begun_keys.values() for key in keys} if has_succeeded else set()
     try:
         rollout.check_lock()
         open_batch = rollout.transactions.journal.load().open_batch
-        request = AttemptRequest(
-            lambda editor: editor.end(
-                passed=index_digests(passed_keys) if has_succeeded else None,
-                discarded_id=rollout.id if has_succeeded or report.is_declined else None,
-                open_ids=open_batch.batch.node_ids if open_batch else (),
-                unfinished_ids=report.undeployed,
-            )
+        edit = partial(
+            HoldEditor.end,
+            open_ids=open_batch.batch.node_ids if open_batch else (),
+            unfinished_ids=report.undeployed,
+            passed_keys=passed_keys,
+            discarded_id=rollout.id if has_succeeded or report.is_declined else None,
         )
-        blocked = rollout.target.change_attempts(request)
+        held = rollout.target.change_holds(HoldRequest(edit))
     except ConfigDBSyncError as error:
-        # If the rollout did not succeed, the change should remain blocked anyway, and the cause is already reported.
+        # If the rollout did not succeed, the change should stay held anyway, and the cause is already reported.
         if has_succeeded:
             rollout.add_errors(
                 RolloutFailedError(
@@ -102,8 +99,8 @@ def end_attempt(rollout: Rollout, *, is_final: bool = True) -> None:
             )
         return
     retried_labels = {failure.label for failure in report.plan.failures if report.plan.is_retry}
-    retried = [failure for failure in blocked.failures if failure.label in retried_labels]
-    rollout.report = replace(report, failures=(*report.failures, *retried), unfinished_keys=blocked.unfinished_keys)
+    retried = [failure for failure in held.failures if failure.label in retried_labels]
+    rollout.report = replace(report, failures=(*report.failures, *retried), unfinished_keys=held.unfinished_keys)
 
 
 def record_failure(
@@ -113,7 +110,7 @@ def record_failure(
     passed_ids: Collection[str] = (),
     failed_tasks: Mapping[str, str] | None = None,
 ) -> None:
-    """If a batch failed, block its change until the operator corrects it or passes ``--retry``.
+    """If a batch failed, hold its change until the operator corrects it or passes ``--retry``.
 
     Errors are added to the report instead of being raised, so that they do not prevent a rollback.
 
@@ -137,18 +134,19 @@ def record_failure(
         node_id: {key.path: key.digest for key in keys if (node_id, key.path) in staged_keys and not key.is_in_use}
         for node_id, keys in applied_by_fuel.items()
     }
+    tried = index_digests({node_id: batch.keys[node_id] for node_id in failure.node_ids})
     applied, withdrawn_ids = index_digests(applied_by_fuel), batch.keys.keys() - passed_ids
     request = replace(
-        build_block_request(failure, applied),
-        edit=lambda editor: editor.fail(failure, withdrawn_ids, applied, unverified),
+        build_failure_request(failure, tried),
+        edit=lambda editor: editor.fail_batch(failure, withdrawn_ids, tried, applied, unverified),
     )
     try:
-        blocked = rollout.target.change_attempts(request)
+        held = rollout.target.change_holds(request)
     except ConfigDBSyncError as error:
         hint = "correct the change, or the next `configdb-sync deploy` will try it again"
         rollout.add_errors(RolloutFailedError(f"the failure could not be recorded: {error.message}", hint=hint))
         return
-    failures = tuple(value for value in blocked.failures if value.time == failure.time)
+    failures = tuple(value for value in held.failures if value.time == failure.time)
     rollout.report = replace(rollout.report, failures=failures)
     rollout.services.notes += [
         (
@@ -157,7 +155,7 @@ def record_failure(
         )
         for node_id, node_keys in applied_by_fuel.items()
         for key in node_keys
-        if all(value.key != key.path for value in blocked.values)
+        if all(value.key != key.path for value in held.failures)
     ]
 
 
@@ -186,32 +184,30 @@ def build_failure(
     return Failure(node_ids=tuple(reasons), reason=first_reason, time=now, has_failed_command=has_failed_command)
 
 
-def build_block_request(failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> AttemptRequest:
-    """Build a request to block a failed change after Fuel has already deployed it to some nodes.
+def build_failure_request(failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> HoldRequest:
+    """Build a request to hold a failed change after Fuel has already deployed it to some nodes.
 
-    See ``AttemptEditor.block``.
+    See ``HoldEditor.fail``.
     """
     reason = f"a change failed on {format_node_ids(failure.node_ids)}"
-    return AttemptRequest(
-        lambda editor: editor.block(failure, keys, new_ids), _list_top_level(keys), failure_reason=reason
-    )
+    return HoldRequest(lambda editor: editor.fail(failure, keys, new_ids), _list_top_level(keys), failure_reason=reason)
 
 
-def block_failed_unverified(
+def hold_failed_unverified(
     checker: UnverifiedChangeChecker,
     changes: Mapping[str, UnverifiedChange],
-    change_attempts: Callable[[AttemptRequest], object],
+    change_holds: Callable[[HoldRequest], object],
 ) -> Failure | None:
     """Check the nodes on which Fuel deployed changes outside a rollout (U42).
 
-    If a daemon is down, block the keys that probably caused the outage and return the failure. Otherwise return None.
+    If a daemon is down, hold the keys that probably caused the outage and return the failure. Otherwise return None.
     """
     down = checker.record_outages(changes)
     failure = build_failure(sorted(down, key=natural_sort_key), down, checker.health.clock.now())
     if failure is not None:
         reason = f"{failure.reason}; Fuel deployed this change outside a rollout, so it is the likely cause"
         causes = find_likely_causes(changes, down)
-        change_attempts(build_block_request(replace(failure, reason=reason), causes, checker.tracker.list_new_ids()))
+        change_holds(build_failure_request(replace(failure, reason=reason), causes, checker.tracker.list_new_ids()))
         checker.tracker.record_unverified(dict.fromkeys(down))
     return failure
 

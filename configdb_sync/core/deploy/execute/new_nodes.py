@@ -20,9 +20,9 @@ from dataclasses import dataclass
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.admission import (
-    block_failed_unverified,
-    build_block_request,
     build_failure,
+    build_failure_request,
+    hold_failed_unverified,
     index_digests,
 )
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
@@ -39,8 +39,8 @@ from configdb_sync.core.deploy.prepare.preflight_results import (
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
-from configdb_sync.core.overrides.attempts import KeyDigests
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.hold_editor import KeyDigests
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nodes.option_facts import ENABLED_BACKENDS
@@ -52,23 +52,23 @@ _LOG = logging.getLogger(__name__)
 class NewNodeFinisher:
     """Restarts the services on new nodes, and records the result.
 
-    The ``change_attempts`` callback updates the stored record of blocked changes, as in ``RolloutTarget``.
+    The ``change_holds`` callback updates the holds, as in ``RolloutTarget``.
     """
 
     tracker: DeploymentTracker
     journal: RolloutJournal
     services: ServiceSupervisor
     health: HealthMonitor
-    change_attempts: Callable[[AttemptRequest], object]
+    change_holds: Callable[[HoldRequest], object]
 
     def check_unverified(self, changes: Mapping[str, UnverifiedChange]) -> list[str]:
         """Check the existing nodes on which Fuel deployed changes outside a rollout (U42).
 
-        Returns the IDs of the nodes that responded. If a daemon is crashing or has stopped, this method blocks the
+        Returns the IDs of the nodes that responded. If a daemon is crashing or has stopped, this method holds the
         change and raises ``ServiceStoppedError``. No service is restarted.
         """
         checker = UnverifiedChangeChecker(self.tracker, self.journal, self.health)
-        if failure := block_failed_unverified(checker, changes, self.change_attempts):
+        if failure := hold_failed_unverified(checker, changes, self.change_holds):
             raise ServiceStoppedError(
                 f"Fuel deployed a change outside a rollout, and the change failed {failure.circumstances}",
                 hint="`configdb-sync status` shows the change. Correct it, and run `configdb-sync deploy`",
@@ -130,7 +130,7 @@ class NewNodeFinisher:
         if not errors:
             self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()).keys, unread)
         if failure := build_failure(batch.node_ids, down, self.health.clock.now()):
-            self.change_attempts(build_block_request(failure, self._select_suspects(batch.select(down), outages), down))
+            self.change_holds(build_failure_request(failure, self._select_suspects(batch.select(down), outages), down))
         if errors := [*self.health.describe_stopped(stopped, batch), *errors]:
             raise errors[0]
 

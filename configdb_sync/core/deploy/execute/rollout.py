@@ -19,8 +19,8 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, Rollo
 from configdb_sync.core.deploy.report import RolloutFailedError, RolloutReport, TransactionResult
 from configdb_sync.core.deploy.verify.health import HealthMonitor, HealthWait
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
-from configdb_sync.core.overrides.blocking import BlockedChanges
-from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -63,8 +63,8 @@ class RolloutTarget(Protocol):
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         """Return the history entries that changed the given ``(node ID, key)`` pairs. Undoing them reverts the keys."""
 
-    def change_attempts(self, request: AttemptRequest, /) -> BlockedChanges:
-        """Update the stored record of blocked changes. See ``OverrideEditor.change_attempts``."""
+    def change_holds(self, request: HoldRequest, /) -> HoldSummary:
+        """Update the holds. See ``OverrideEditor.change_holds``."""
 
     def refresh(self) -> None:
         """Refresh the findings and the deployment status of the overridden keys."""
@@ -140,7 +140,7 @@ class Rollout:
         self.report = replace(self.report, syncs=(*self.report.syncs, report))
         self.listener.on_sync_done(report)
         if Step.TRACKING in report.internal_errors:
-            # Tracking is not optional for a rollout, which needs it to block and to revert a change.
+            # Tracking is not optional for a rollout, which needs it to hold and to revert a change.
             message = describe_failures(report.internal_errors)
             self.add_errors(RolloutFailedError(message, hint="report this bug, with the traceback above"))
             return list(node_ids)

@@ -173,7 +173,7 @@ def inspect_batch(
     )
     rollout.health.review_unstable(sorted(healthy_ids, key=natural_sort_key))
     # Do not mark the values as failed if --check was missing. The same applies if the command failed during a repair,
-    # because other nodes may still be broken. The change then remains blocked, but does not require --retry.
+    # because other nodes may still be broken. The change then stays held, but does not require --retry.
     can_probe_blame = rollout.probe is not None and not is_repair
     if healthy_ids and not run_probe(rollout, open_batch, healthy_ids, check_interruption):
         if lost := rollout.health.find_lost(healthy_ids):

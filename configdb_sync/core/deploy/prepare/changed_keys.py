@@ -15,10 +15,10 @@ from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.plan import Admission, ChangedKey, NodeChanges, NodeCondition, SecretDigests
+from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, PlanOptions, SecretDigests
 from configdb_sync.core.deploy.prepare import direct_or_tasks
 from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
-from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.keys import get_value, overlaps_any
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.desired_options import list_desired_options
@@ -85,7 +85,7 @@ class ChangeFinder:
         view: OverrideView,
         conditions: Mapping[str, NodeCondition],
         *,
-        admission: Admission = Admission.NONE,
+        options: PlanOptions | None = None,
         with_values: bool = False,
         use_representatives: bool = False,
     ) -> list[NodeChanges]:
@@ -94,7 +94,7 @@ class ChangeFinder:
         A node without values in ConfigDB is reported as pending, because only a sync can determine its overrides.
 
         Args:
-            admission: Which blocked changes to include (U39).
+            options: If given, include the held changes that a rollout with these options would deploy (U39).
             with_values: Whether to include the old and new values, which are needed to display a plan.
             use_representatives: Whether to save requests by reading only one of the nodes on which the overrides have
                 the same effect. Use this only for a dry run, because a real rollout must read every node that it
@@ -108,7 +108,7 @@ class ChangeFinder:
         # The loop below skips nodes without values in ConfigDB, so they keep this default entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
-        value_finder = ValueFinder(rule_set, view.now, masker)
+        value_finder = ValueFinder(view.open_deployed(rule_set), masker)
         representatives = {node.id: node for node in nodes}
         if use_representatives:
             representatives = view.choose_representatives(
@@ -116,7 +116,7 @@ class ChangeFinder:
             )
         for present in _render(view, rule_set, [node for node in nodes if representatives[node.id] is node]):
             node = present.data.node
-            rendering = _admit(present, rule_set, admission, view.now)
+            rendering = _admit(present, rule_set, options, view.now)
             pending_keys = list_pending_keys(rendering)
             synced_digests = {entry.key: entry.digest for entry in tracked.get(node.id, ())}
             entries = predict_sync(tracked.get(node.id, ()), rendering, partial(view.load_edited_keys, node.id))
@@ -137,8 +137,8 @@ class ChangeFinder:
                 missing_types=rendering.data.missing_types,
                 awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
                 condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
-                failures=present.blocked_changes.failures,
-                has_failed_value_in_files=_would_sync_remove_blocked_value(rendering, pending_keys),
+                failures=present.held.failures,
+                has_failed_value_in_files=_would_sync_remove_held_value(rendering, pending_keys),
                 is_pending=bool(pending_keys)
                 or any(key.is_pending for key in keys)
                 or any(entry.repeats_fuel and synced_digests.get(entry.key) != entry.digest for entry in entries),
@@ -153,7 +153,7 @@ class ChangeFinder:
         # and the node data is too large to keep in memory, so read the nodes again.
         if secret_keys:
             for present in _render(view, rule_set, nodes, {key[0] for key in secret_keys}):
-                rendering = _admit(present, rule_set, admission, view.now)
+                rendering = _admit(present, rule_set, options, view.now)
                 node_id = rendering.data.node.id
                 secrets = self._digest_secrets(rendering, secret_keys, masker)
                 changes[node_id] = replace(changes[node_id], secrets=secrets)
@@ -257,13 +257,13 @@ class ChangeFinder:
         }
 
 
-def _admit(rendering: Rendering, rule_set: RuleSet, admission: Admission, now: datetime) -> Rendering:
-    """Render a node's data again, including the blocked changes that its batch will unblock."""
-    attempts = rendering.blocked_changes.attempts
-    if admission is Admission.NONE or not attempts:
+def _admit(rendering: Rendering, rule_set: RuleSet, options: PlanOptions | None, now: datetime) -> Rendering:
+    """Render a node's data again, without the holds from which its batch will free it."""
+    # A noop run frees no node, because it performs no health checks.
+    if options is None or options.is_noop or not rendering.held.causes:
         return rendering
-    remaining = () if admission is Admission.ALL else tuple(attempt for attempt in attempts if attempt.needs_retry)
-    return render(rendering.data, replace(rule_set, attempts=remaining), now)
+    remaining = () if options.is_retry else rendering.held.failed_holds
+    return render(rendering.data, replace(rule_set, holds=remaining), now)
 
 
 def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
@@ -276,22 +276,19 @@ def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
     return entry.state.is_outstanding and not is_in_use
 
 
-def _would_sync_remove_blocked_value(rendering: Rendering, pending_keys: Collection[KeyPath]) -> bool:
-    """Return whether a sync would remove a blocked value from a node's files, without adding an unstoppable one."""
-    blocked = rendering.blocked_changes
-    if any(key[0] == address.key for address in blocked.unstoppable for key in pending_keys):
+def _would_sync_remove_held_value(rendering: Rendering, pending_keys: Collection[KeyPath]) -> bool:
+    """Return whether a sync would remove a held value from a node's files, without adding an unstoppable one."""
+    if any(key[:1] == raw.key for raw in rendering.held.unstoppable for key in pending_keys):
         return False
-    return any(is_overlapping(key, blocked_key) for blocked_key in blocked.keys for key in pending_keys)
+    return any(overlaps_any(key, rendering.held.causes) for key in pending_keys)
 
 
 def _refuse_unstoppable_values(
     condition: NodeCondition, rendering: Rendering, keys: Collection[ChangedKey]
 ) -> NodeCondition:
     """Mark a node as not deployable if its deployment would apply a failed value from a raw override."""
-    blocked = rendering.blocked_changes
-    for address in sorted(blocked.unstoppable):
-        is_due = any(key.path == (address.key,) for key in keys)
-        if is_due and blocked.raw[address].needs_retry and not condition.obstacle:
+    for address in filter(None, (failure.unstoppable for failure in rendering.held.failures)):
+        if any(key.path == (address.key,) for key in keys) and not condition.obstacle:
             return condition._replace(
                 obstacle=f"the raw override {address.location} contains a value that failed in an earlier rollout"
             )

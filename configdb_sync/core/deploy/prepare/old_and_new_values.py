@@ -1,20 +1,15 @@
 """Compute the old and new values that a rollout plan displays (U40).
 
-The old value is the value that was last deployed, even if a newer value has been synced since. Only its digest is
-stored. To recover the value, this module tries current and former rules until one produces a value with the same
-digest. A *leaf* is a single value inside a nested mapping, such as ``rabbit.user``.
+The old value is the value that was last deployed, even if a newer value has been synced since. A *leaf* is a single
+value inside a nested mapping, such as ``rabbit.user``.
 
 This module performs no I/O.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from datetime import datetime
-from functools import cached_property
-from itertools import islice, product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.masking import Masker, contains_mask
@@ -27,24 +22,21 @@ from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.option_validation import find_secret_options, list_planned_lines, mask_option_value
-from configdb_sync.core.overrides.rendering import Rendering, get_blocks, render
-from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
+from configdb_sync.core.overrides.rendering import Rendering, get_blocks
 from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
+from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
 from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, PlannedLines, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")
 _NO_FACTS = OptionFacts(problem="the node was not queried")
-_MAX_RENDERINGS = 50
-"""The maximum number of rule combinations to try. A mapping with many rules has too many to try them all."""
 
 
 @dataclass
 class ValueFinder:
     """Finds the old and new values of changed keys, node by node. Any secrets found are added to ``masker``."""
 
-    rule_set: RuleSet
-    now: datetime
+    deployed_overrides: DeployedOverrides
     masker: Masker
 
     def find(
@@ -83,32 +75,9 @@ class ValueFinder:
         digests = {entry.key: entry.deployed_digest for entry in entries if entry.deployed_digest != NO_OVERRIDE}
         if not digests:
             return data.values
-        for rendering in islice(self._render_candidates(data, digests), _MAX_RENDERINGS):
-            if digests == {key: digest for key, digest in rendering.digests.items() if is_overlapping(key, path)}:
-                return rendering.effective
-        return None
-
-    def _render_candidates(self, data: NodeData, keys: Collection[KeyPath]) -> Iterator[Rendering]:
-        """Render a node's data for every combination of one rule per key, both with and without raw overrides."""
-        choices: list[list[Rule | None]] = []
-        for key in keys:
-            rules = (*self._known_rules.get((key, data.node.id), ()), *self._known_rules.get((key, None), ()))
-            choices.append([rule for rule in rules if rule.scope.matches(data.node)])
-            if any(override.key == key for override in data.raw):
-                choices[-1].append(None)
-        for choice in product(*choices):
-            rule_set = replace(NO_RULES, rules=tuple(replace(rule, expires_at=None) for rule in choice if rule))
-            yield render(data, rule_set, self.now)
-            if data.raw:
-                yield render(replace(data, raw=()), rule_set, self.now)
-
-    @cached_property
-    def _known_rules(self) -> Mapping[tuple[KeyPath, str | None], Sequence[Rule]]:
-        """The current and former rules by ``(key, node ID)``. The ID is None for role and environment rules."""
-        rules = defaultdict(list)
-        for rule in (*self.rule_set.former_rules, *self.rule_set.rules):
-            rules[rule.key, rule.scope.name if rule.scope.kind == "node" else None].append(rule)
-        return rules
+        rendering = self.deployed_overrides.render(data, [path], digests)
+        # If the version is not on record, these are the overrides in the files, which may be newer.
+        return rendering.effective if rendering.digests == digests else None
 
     def _learn_secrets(self, top_key: str, versions: Iterable[Documents]) -> None:
         """Add the secrets under one top-level key to the masker.

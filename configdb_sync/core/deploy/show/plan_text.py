@@ -63,7 +63,7 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     if plan.is_retry:
         outcomes += (f"Retry: {failure.label}, which failed {failure.circumstances}" for failure in plan.failures)
     else:
-        outcomes += render_blocked_values(plan.failures)
+        outcomes += render_failed_values(plan.failures)
     outcomes += (f"Refused: {error}" for error in plan.errors)
     yield from ["", *outcomes] if outcomes and plan.batches else outcomes
 
@@ -169,7 +169,7 @@ def _explain_key(
     node_ids_by_line = defaultdict(list)
     for node_id, key in keys.items():
         if key.is_removed and any(failure.key == key.path for failure in failures):
-            node_ids_by_line["its override is blocked"].append(node_id)
+            node_ids_by_line["its override is held"].append(node_id)
         elif key.is_removed:
             node_ids_by_line["its override was removed or expired, or an edit was undone"].append(node_id)
         # Omit the task list for service options, because it is always the list for the `configuration` key.
@@ -273,7 +273,7 @@ def render_omissions(plan: RolloutPlan) -> Iterator[str]:
         yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
 
 
-def render_blocked_values(failures: Iterable[FailedValue]) -> Iterator[str]:
-    """Yield a line for each value that has failed, which states whether the value is blocked (U39)."""
+def render_failed_values(failures: Iterable[FailedValue]) -> Iterator[str]:
+    """Yield a line for each value that has failed, which states whether the value is held (U39)."""
     for failure in failures:
-        yield f"{'Not blocked' if failure.unstoppable else 'Blocked'}: {describe_failure(failure, failure.label)}"
+        yield f"{'Not held' if failure.unstoppable else 'Held'}: {describe_failure(failure, failure.label)}"

@@ -19,8 +19,8 @@ from configdb_sync.core.deploy.report import (
     TaskResult,
     TransactionResult,
 )
-from configdb_sync.core.deploy.show.plan_text import render_blocked_values, render_omissions, render_rollout_plan
-from configdb_sync.core.overrides.blocking import NOT_BLOCKED
+from configdb_sync.core.deploy.show.plan_text import render_failed_values, render_omissions, render_rollout_plan
+from configdb_sync.core.overrides.holds import NOT_HELD
 from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.service_options import is_file_option
 from configdb_sync.errors import ConfigDBSyncError
@@ -66,9 +66,9 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     if not report.is_declined:
         yield from render_omissions(report.plan)
     yield from map(format_still_open, report.still_open)
-    yield from (_summarize_failed_values if next_step else render_blocked_values)(report.stopped_values)
+    yield from (_summarize_failed_values if next_step else render_failed_values)(report.stopped_values)
     if report.unfinished_keys:
-        yield f"Blocked until a rollout succeeds: {format_names(map(format_key, report.unfinished_keys))}"
+        yield f"Held until a rollout succeeds: {format_names(map(format_key, report.unfinished_keys))}"
     if next_step:
         yield f"Next: {next_step[0].lower()}{next_step[1:].rstrip('.')}."
     yield _summarize(report)
@@ -79,7 +79,7 @@ def render_rollout_details(report: RolloutReport) -> Iterator[str]:
     yield from report.details
     yield from (f"checked: {line}" for line in report.checked)
     yield from map(str, report.errors)
-    yield from render_blocked_values(report.stopped_values)
+    yield from render_failed_values(report.stopped_values)
     yield from [report.way_back] if report.way_back else []
 
 
@@ -115,9 +115,9 @@ def _drop_advice(error: ConfigDBSyncError, next_step: str | None) -> ConfigDBSyn
 
 def _summarize_failed_values(failures: Sequence[FailedValue]) -> Iterator[str]:
     if labels := [failure.label for failure in failures if not failure.unstoppable]:
-        yield f"Blocked: {format_names(labels)} will not be applied to more nodes"
+        yield f"Held: {format_names(labels)} will not be applied to more nodes"
     for label in dict.fromkeys(failure.label for failure in failures if failure.unstoppable):
-        yield f"Not blocked: {label} is in a raw override that cannot be blocked, so {NOT_BLOCKED}"
+        yield f"Not held: {label} is in a raw override that cannot be held, so {NOT_HELD}"
 
 
 def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
@@ -204,7 +204,7 @@ def _summarize(report: RolloutReport) -> str:
 def _summarize_finished_batches(report: RolloutReport) -> str:
     if report.exit_code is not ExitCode.OK:
         outcome = f"Deployed {format_node_ids(report.deployed_ids)}" if report.deployed_ids else "Nothing was deployed"
-        return f"{outcome}. The blocked values were skipped."
+        return f"{outcome}. The held values were skipped."
     if not report.deployed_ids:
         return "No task had to run."
     outcome = f"Deployed {format_node_ids(report.deployed_ids)}"

@@ -22,7 +22,7 @@ from datetime import datetime
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.blocking import format_removal_command
+from configdb_sync.core.overrides.holds import format_removal_command
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Change
@@ -62,7 +62,7 @@ def format_revert_instructions(
         causes: The result of ``find_causes``, for the keys that are not ``unstoppable``.
         deploy_arguments: The arguments that ``deploy`` needs for the revert, or None if all nodes were rolled back. The
             operator can then correct the change instead, and must repeat options such as ``--check`` and ``--node``.
-        unstoppable: The failed raw overrides that cannot be blocked.
+        unstoppable: The failed raw overrides that cannot be held.
     """
     deploy, action = "`configdb-sync deploy` with the same options", "Correct the override, or revert it"
     if deploy_arguments is not None:

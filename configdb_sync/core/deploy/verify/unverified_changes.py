@@ -1,11 +1,11 @@
 """Detect changes that Fuel applies to existing nodes outside a rollout, and check those nodes afterward (U42).
 
-Every Fuel deployment applies all overrides that are not blocked. A change that reaches a node this way is *unverified*,
+Every Fuel deployment applies all overrides that are not held. A change that reaches a node this way is *unverified*,
 because no rollout has checked it. It is monitored in three steps:
 
 1. The ``main`` stage records the running daemons with a single request, and notifies the operator.
-2. After the ``post`` stage, a background job checks these daemons, and blocks the change if any is down. If the
-   deployment fails before that stage, ``watch`` reports the outage and ``deploy`` blocks the change.
+2. After the ``post`` stage, a background job checks these daemons, and holds the change if any is down. If the
+   deployment fails before that stage, ``watch`` reports the outage and ``deploy`` holds the change.
 3. ``deploy`` checks the daemons again before planning, because a daemon may not read an option until it restarts days
    later.
 """
@@ -28,7 +28,7 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.show.revert_instructions import find_last_change
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.attempts import KeyDigests
+from configdb_sync.core.overrides.hold_editor import KeyDigests
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, TrackedNode, UnverifiedChange, UnverifiedKey
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -49,7 +49,7 @@ def list_unverified_keys(node: TrackedNode) -> list[UnverifiedKey]:
         if entry.is_unverified and (known is None or known.digest != entry.digest):
             keys.append(UnverifiedKey(entry.key, entry.digest, _list_programs(entry)))
         elif known and (entry.is_unverified or entry.dropped_options):
-            # Fuel never removes an option from its file, so a daemon can still read a value that was unset or blocked.
+            # Fuel never removes an option from its file, so a daemon can still read a value that was unset or held.
             keys.append(known)
     return keys
 
@@ -89,12 +89,12 @@ def describe_unverified_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: Rul
 
 
 def find_likely_causes(changes: Mapping[str, UnverifiedChange], down: Mapping[str, frozenset[str]]) -> KeyDigests:
-    """Return the keys that probably caused an outage and should be blocked.
+    """Return the keys that probably caused an outage and should be held.
 
     ``changes`` contains the changes that Fuel deployed outside a rollout, and ``down`` contains the daemons that are
     down. Both are keyed by node ID.
 
-    New keys are suspected first, so that a typo does not block options that were already working. A key is *new* if no
+    New keys are suspected first, so that a typo does not hold options that were already working. A key is *new* if no
     health check has passed since the node received it.
 
     - If a new key can affect a daemon that is down, all new keys are returned.

@@ -50,7 +50,7 @@ a sync               ``observations``, ``pending``, ``recorders``
 a rule change        ``pending``, ``recorders``
 a listing or a plan  ``pending``, and ``equivalent_nodes`` to read one node of each group
 ``status``           ``recount``, if someone else has written to ConfigDB
-``deploy``           ``stage_runs``, ``task_effects``
+``deploy``           ``stage_runs``, ``task_effects``, ``deployed_overrides``
 ===================  ====================================================================
 
 The remaining modules are private:

@@ -84,6 +84,9 @@ class KeyTracker(Protocol):
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
 
+    def save_overrides(self, rendering: Rendering, /) -> None:
+        """Store a node's overrides by value, before they are written to its files. Thread-safe."""
+
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
     ) -> None:

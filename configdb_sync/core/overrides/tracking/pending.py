@@ -79,7 +79,10 @@ def forecast_expiries(rendering: Rendering) -> frozenset[ExpiryForecast]:
     The status uses the result to notice an expiry without reading ConfigDB (S8).
     """
     forecasts = set()
+    held_keys = {key[0] for key in rendering.held.causes}
     for top_level_key, rules in rendering.applied.items():
+        if top_level_key in held_keys:
+            continue  # The copies in a hold do not expire.
         expiry_times = sorted({rule.expires_at for rule in rules if rule.expires_at})
         for time in expiry_times[:_MAX_FORECASTS]:
             later = render(rendering.data, replace(NO_RULES, rules=tuple(rules)), time)

@@ -9,14 +9,14 @@ from dataclasses import dataclass
 import msgspec
 
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyDeployment, NodeState, State
+from configdb_sync.core.overrides.tracking.states import HELD, DeploymentState, KeyDeployment, NodeState, State
 
-_STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, State.BLOCKED, State.MISSING)
+_STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, HELD, State.BLOCKED, State.MISSING)
 
 
 def format_progress(states: Collection[NodeState]) -> str:
     """Return an override's progress over its nodes, such as ``deployed on 12 of 14, pending on 2``."""
-    counts = Counter(node_state.state for node_state in states)
+    counts = Counter(node_state.label for node_state in states)
     parts = [f"{state} on {counts[state]}" for state in _STATE_ORDER if counts[state]]
     if not parts:
         return "no node"

@@ -7,16 +7,19 @@ keys are treated as outdated, and are recomputed when they are next needed. See 
 from __future__ import annotations
 
 import logging
+import threading
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
+from configdb_sync.core.overrides.tracking.deployed_overrides import OverrideVersion, list_versions
 from configdb_sync.core.overrides.tracking.fuel_history import (
     find_first_usable_id,
     find_nodes_awaiting_main_stage,
@@ -93,6 +96,8 @@ class SyncTracker:
     run_id: str
     stage: Stage | None
     nailgun: NailgunClient | None
+    _saved_versions: set[OverrideVersion] = field(default_factory=set, init=False)
+    _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the expected digest of each tracked key, by node ID. A sync calls this method first."""
@@ -102,6 +107,14 @@ class SyncTracker:
         nodes = self.tracker.list_keys()
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
+    def save_overrides(self, rendering: Rendering) -> None:
+        """Store the versions of a node's overrides, unless this sync has stored them for another node (U39)."""
+        versions = list_versions(rendering)
+        with self._lock:
+            new_versions = [version for version in versions if version not in self._saved_versions]
+            self.tracker.store.add_versions([version.encode() for version in new_versions])
+            self._saved_versions.update(new_versions)
+
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
     ) -> None:
@@ -110,6 +123,8 @@ class SyncTracker:
         self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
         self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
         self.tracker.record_expiries({entry.node_id: entry.expiries for entry in observations})
+        if observations:
+            self.tracker.delete_unused_versions()
         if is_complete:
             CountValidity(self.tracker.store, self.client).advance(self.run_id)
         else:

@@ -29,6 +29,9 @@ NOT_WRITTEN = "?"
 """The placeholder digest for a key that a sync could not read or write. Such a key is never marked as deployed."""
 
 
+HELD = "held"
+
+
 class State(StrEnum):
     """The states of a key, an override or a file on a node, the most urgent first. All outputs use these words."""
 
@@ -200,7 +203,8 @@ class NodeState:
         may_be_shadowed: The override appears to take effect, but an unread part of the hierarchy may hide it (U33).
         equals_fuel: The override changes nothing, because the value from Fuel is the same (U36).
         hides_list_change: The override replaces an entire list that Fuel has since changed.
-        has_failed: The override is blocked because its value failed a rollout check (U39).
+        is_held: A hold keeps the override from the node (U39). JSON output reports this as the state "blocked".
+        has_failed: The override is held because a value failed a rollout check.
     """
 
     state: State
@@ -210,10 +214,16 @@ class NodeState:
     may_be_shadowed: bool = False
     equals_fuel: bool = False
     hides_list_change: bool = False
+    is_held: bool = False
     has_failed: bool = False
 
     def __str__(self) -> str:
-        return f"{self.state} by {self.cause}" if self.cause else str(self.state)
+        return f"{self.label} by {self.cause}" if self.cause else self.label
+
+    @property
+    def label(self) -> str:
+        """The word for the state in text output."""
+        return HELD if self.is_held else self.state.value
 
     @property
     def has_effect(self) -> bool:

@@ -17,6 +17,7 @@ from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
+from configdb_sync.core.overrides.tracking.deployed_overrides import decode_versions, select_needed
 from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
@@ -186,6 +187,12 @@ class DeploymentTracker:
             return replace(node, keys=keys, is_new=is_new, unwatched_id=unwatched_id or node.first_unwatched_id)
 
         self._update_nodes({*by_node, *unchanged_ids}, add_sync)
+
+    def delete_unused_versions(self) -> None:
+        """Delete the stored overrides that no tracked key refers to. The caller must hold the environment lock."""
+        if bodies := self.store.load_versions():
+            needed = select_needed(decode_versions(bodies), self.load(with_inputs=False).values())
+            self.store.delete_versions(bodies.keys() - needed)
 
     def select_covered(self, changes: BatchKeys, transaction_id: int) -> BatchKeys:
         """Return the keys of a batch that the batch's Fuel transaction can have deployed.

@@ -17,10 +17,10 @@ from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
     WarningKind,
     advise_forgetting,
-    find_blocked_change_warnings,
     find_expiry_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
+    find_hold_warnings,
     find_interpolation_warnings,
     find_literal_key_warnings,
     find_other_name_warnings,
@@ -42,7 +42,7 @@ def find_override_warnings(
     changing_files = {name: values for name, values in file_values.items() if name in changed_sources}
     yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, node.context.rules.now)
     yield from find_state_warnings(rendering)
-    yield from find_blocked_change_warnings(rendering)
+    yield from find_hold_warnings(rendering)
     yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
     yield from find_stale_value_warnings(rendering)
     # configdb-sync shows these warnings when it sets an override. Overrides from other tools are first checked here.

@@ -64,7 +64,7 @@ def render_rules(
         ledger = remote.ledger
     rule_set = rules.get_current_rules(ledger)
     active_rules = rule_set.list_possible_rules(rules.now, inventory_node)
-    if not (has_overrides or active_rules or _may_have_had_overrides(node, ledger)):
+    if not (has_overrides or active_rules or rule_set.holds or _may_have_had_overrides(node, ledger)):
         return rule_set, None
 
     data = _collect_rendering_inputs(node, inventory_node, data_sources, documents, ledger)

@@ -41,7 +41,7 @@ class RunRules:
         """
         with self._lock:
             if ledger.revision > self.rule_set.revision:
-                self._reload_rules(self._storage)
+                self.reload(self._storage)
             check_rules_exist(self.rule_set, ledger)
             return self.rule_set
 
@@ -74,7 +74,7 @@ class RunRules:
         an error instead of writing an outdated file.
         """
         with self._lock:
-            self._reload_rules(storage)
+            self.reload(storage)
             rule_set = self.rule_set
         if rule_set.revision != revision:
             ledger = storage.read_ledger(rendering.data.node.levels)
@@ -82,10 +82,10 @@ class RunRules:
             data = replace(rendering.data, rendered=rendering.overrides, ledger=ledger)
             storage.write_rendering(render(data, rule_set, self.now), rule_set.revision, data_sources)
 
-    def _reload_rules(self, storage: OverrideStorage) -> None:
-        """Reload the rules. If their revision has changed, also add any new secrets to the masker."""
+    def reload(self, storage: OverrideStorage) -> None:
+        """Reload the rules. If they have changed, also add any new secrets to the masker."""
         rule_set = storage.read_rules()
-        if rule_set.revision != self.rule_set.revision:
+        if not rule_set.is_same_version(self.rule_set):
             self.rule_set, self.masker = rule_set, build_masker(self.masker, {}, rule_set)
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
@@ -95,7 +95,9 @@ class RunRules:
         # For list rules, the digest must include the rule's reason. Changing the reason clears the warning about a
         # changed list, and warnings are cached in the fingerprint.
         digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
-        digests += [attempt.digest for attempt in rule_set.attempts if node.id not in attempt.started_ids]
-        for stable in rule_set.get_stable(node).values():
-            digests += [*(rule.effect_digest for rule in stable.rules), *stable.raw_digests]
+        for hold in rule_set.holds:
+            if node.id not in hold.free_ids:
+                # The failures are included because the warnings about a held change describe them.
+                failures = [(change.failure, change.is_corrected) for change in rule_set.failures]
+                digests += [repr([hold.keys, failures]), *(copy.digest for copy in hold.get_copies(node).overrides)]
         return hash_value(digests)

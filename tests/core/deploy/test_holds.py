@@ -148,14 +148,14 @@ def test_block_does_not_uncover_a_mapping_that_drops_the_deployed_value(computes
 
 
 @pytest.mark.parametrize("previous", [None, 4])
-def test_block_does_not_stop_a_mapping_that_changes_only_other_keys(
-    computes: MemoryCloud, previous: int | None
-) -> None:
+def test_mapping_that_overlaps_a_held_key_waits_entirely(computes: MemoryCloud, previous: int | None) -> None:
     unchanged = {TITLE: {"value": previous}} if previous else {}
     deploy_values(computes, {"configuration.nova_config": unchanged or None})
     deploy_values(computes, {OPTION: BAD})
     computes.override("configuration.nova_config", {**unchanged, OTHER_TITLE: {"value": 6}}, "123")
     computes.deploy_in_fuel()
+    assert (computes.list_values(), computes.list_values(OTHER_TITLE)) == ([previous] * 3, [None] * 3)
+    assert deploy_values(computes, {OPTION: None}) == ExitCode.OK
     assert (computes.list_values(), computes.list_values(OTHER_TITLE)) == ([previous] * 3, [6] * 3)
 
 
@@ -230,7 +230,7 @@ class TestInterruptedRollout:
         controllers.deploy_in_fuel()
         assert controllers.list_values(title) == [5, 4, 4]
         assert controllers.deploy().deployed_ids == ("2", "3")
-        assert (controllers.list_values(title), controllers.view.read_rules().attempts) == ([5] * 3, ())
+        assert (controllers.list_values(title), controllers.view.read_rules().holds) == ([5] * 3, ())
 
     def test_is_not_released_by_a_rollout_of_another_key(self, controllers: MemoryCloud, title: str) -> None:
         controllers.selected_ids = ["1"]
@@ -241,7 +241,7 @@ class TestInterruptedRollout:
 
     def test_can_be_taken_back(self, controllers: MemoryCloud, key: str, title: str) -> None:
         assert deploy_values(controllers, {key: 4}) == ExitCode.OK
-        assert (controllers.list_values(title), controllers.view.read_rules().attempts) == ([4] * 3, ())
+        assert (controllers.list_values(title), controllers.view.read_rules().holds) == ([4] * 3, ())
 
 
 @pytest.mark.parametrize("options", [{"confirm": lambda _: False}, {"noop": True}], ids=["declined", "noop"])
@@ -258,7 +258,7 @@ def test_second_plan_that_is_declined_records_nothing(computes: MemoryCloud) -> 
         return answers.pop()
 
     deploy_values(computes, {"workers": 5}, confirm=confirm)
-    assert (answers, computes.view.read_rules().attempts) == ([], ())
+    assert (answers, computes.view.read_rules().holds) == ([], ())
 
 
 @pytest.mark.parametrize("is_resumed", [False, True])
