@@ -1,7 +1,10 @@
-"""U39, F10: in no history of rules, rollouts and Fuel's own deployments does a change spread before it has passed.
+"""U39, F10: in no history of overrides, rollouts and Fuel's own deployments does a held node's value change.
 
-The model knows nothing of how the product blocks a change. When a plan is confirmed, it notes the values that the plan
-brings, removals included, and the nodes that have each of them. From then on, only the start of a batch may add a node.
+The model knows nothing of how the product holds a change. When a plan is confirmed, it notes two things:
+
+- The value that each node was using for each setting that the plan changes. Only the node's batch may change it.
+- The values that the plan brings, and the nodes that have each of them. Only the start of a batch may add a node.
+
 Fuel may deploy, and add a node, at any point of a rollout, which may end in any way.
 """
 
@@ -10,9 +13,9 @@ from __future__ import annotations
 import shutil
 import tempfile
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeAlias
 from unittest import mock
@@ -27,9 +30,14 @@ from hypothesis.stateful import (
     rule,
 )
 
-from configdb_sync.api import ConfigDBSyncError, ExitCode, Interruption, RolloutListener, RolloutReport
+from configdb_sync.api import ConfigDBSyncError, ExitCode, Interruption, RolloutListener, RolloutReport, SettingsError
+from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.inventory.keys import get_value, overlaps_any, parse_key
+from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.overrides.rendering import render
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, TASKS, format_option_key, open_fuel_cloud
 from tests.support.command_line import CommandLine
 from tests.support.state_machines import run_slow_machine
@@ -44,7 +52,10 @@ TITLES = {format_option_key(NEW_OPTION): NEW_OPTION, "workers": MANAGED_OPTION}
 """The line of ``nova.conf`` that each key sets. The first is deployed directly, and the second by Fuel's tasks."""
 FAIL_ON_NODE_2 = 'case "$ROLLOUT_NODES" in *2*) exit 1 ;; esac'
 
+SETTINGS = [*TITLES, "nova.port"]
+
 KEYS = st.sampled_from(list(TITLES))
+NESTED_KEYS = st.sampled_from(["nova", "nova.port", "nova.port", "configuration.nova_config"])
 VALUES = st.sampled_from([BAD, BAD, 4, 5])
 SCOPES = st.sampled_from([{"all_nodes": True}, {"role": "controller"}, {"role": "compute"}, {"node": [2, 4]}])
 ROLLOUTS: dict[str, Any] = {
@@ -56,6 +67,24 @@ ROLLOUTS: dict[str, Any] = {
 }
 
 Pair: TypeAlias = tuple[str, object]
+
+
+def build_value(key: str, number: int) -> Any:
+    """Return a value for ``key`` in which the setting at or inside it is ``number``."""
+    mappings = {
+        "nova": {"db_password": "old", "port": number},
+        "configuration.nova_config": {NEW_OPTION: {"value": number}},
+    }
+    return mappings.get(key, number)
+
+
+def get_source(setting: str) -> str:
+    return "override/node" if setting.startswith("nova.conf:") else "astute"
+
+
+def get_setting(documents: Documents, setting: str) -> Any:
+    value = get_value(documents, (get_source(setting), *parse_key(setting)))
+    return None if value is ABSENT else value
 
 
 class Killed(BaseException):
@@ -80,6 +109,7 @@ class Disturber(RolloutListener):
 
     def on_sync_done(self, report: object) -> None:
         del report
+        self.machine.has_synced = True
         self.reach_point()
 
     def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
@@ -94,19 +124,25 @@ class Disturber(RolloutListener):
         for action in [action for point, action in self.events if point == self.point]:
             with mock.patch.object(self.machine.fuel.bus, "on_call"):
                 action()
-            self.machine.assert_blocked_values_have_not_spread()
+            self.machine.assert_held_values_have_not_spread()
+        if self.machine.has_synced:
+            self.machine.assert_held_nodes_keep_their_values()
 
 
 class RolloutMachine(RuleBasedStateMachine):
     """Two controllers and a compute run Nova, which does not start with ``BAD``. Node 4 has no Nova.
 
     Attributes:
-        holders: The nodes that may have each blocked pair of key and value. A removal has Fuel's value.
+        holders: The nodes that may have each held pair of key and value. A removal has Fuel's value.
         shared_pairs: Those of the pairs that a new node may get too, because nodes have run them all along.
-        failed_pairs: Those that have ``BAD`` and have failed. They stay blocked however the rules change.
+        failed_pairs: Those that have ``BAD`` and have failed. They stay held however the rules change.
         unchecked_ids: The nodes that have got something that no rollout has confirmed. They may return to any pair that
             they have had.
         former_users: The nodes that have had each pair in ``nova.conf``, or got it from a stage.
+        used: The value that each node last deployed for each setting, by node ID and setting. An entry is missing if
+            the node may be using a value that no rollout has checked.
+        kept: The part of ``used`` that is held.
+        has_synced: Whether the last confirmed plan has taken effect.
     """
 
     def __init__(self, parent: Path) -> None:
@@ -132,22 +168,37 @@ class RolloutMachine(RuleBasedStateMachine):
         self.unchecked_ids: set[int] = set()
         self.former_users: dict[Pair, set[int]] = defaultdict(set)
         self.note_users()
+        self.used = {(node_id, name): self.look_up(name, node_id) for node_id in self.nova_ids for name in SETTINGS}
+        self.kept: dict[tuple[int, str], Any] = {}
+        self.has_synced = True
 
     def teardown(self) -> None:
         self.resources.close()
 
-    @initialize(key=KEYS, scope=SCOPES, values=st.sampled_from([[4], [BAD], [4, BAD]]))
-    def deploy_first_values(self, key: str, scope: dict[str, Any], values: list[int]) -> None:
+    @initialize(
+        key=KEYS | NESTED_KEYS, scope=SCOPES, values=st.sampled_from([[4], [BAD], [4, BAD]]), has_raw=st.booleans()
+    )
+    def deploy_first_values(self, key: str, scope: dict[str, Any], values: list[int], has_raw: bool = False) -> None:
+        if has_raw:
+            self.replace_raw_overrides_as_another_tool({"workers": 3, "nova": 3}, syncs=False)
+            self.roll_out(retry=False, ending="none", end_point=0, fuel_point=0, adds_node=False)
         for value in values:
             self.set_rule(key, value, scope, is_temporary=False, syncs=False)
-            self.roll_out(retry=False, ending="none", end_point=0, fuel_point=0, adds_node=False)
-        assert ((key, BAD) in self.failed_pairs) == (BAD in values)
+            # No daemon reads the nested keys, so a task has to fail instead.
+            ending = "task" if value == BAD and key.partition(".")[0] == "nova" and key not in TITLES else "none"
+            self.roll_out(retry=False, ending=ending, end_point=1, fuel_point=0, adds_node=False)
+        assert bool(self.fuel.env.plan_rollout().failures) == (BAD in values)
 
     @invariant()
-    def assert_blocked_values_have_not_spread(self) -> None:
+    def assert_held_values_have_not_spread(self) -> None:
         for pair, node_ids in self.holders.items():
             returning_ids = self.unchecked_ids & self.former_users[pair]
             assert self.find_users(*pair) | self.find_recipients(*pair) <= node_ids | returning_ids, pair
+
+    @invariant()
+    def assert_held_nodes_keep_their_values(self) -> None:
+        assert {(node_id, name): self.look_up(name, node_id) for node_id, name in self.kept} == self.kept
+        self.forget_returned_settings()
 
     @invariant()
     def assert_statuses_agree(self) -> None:
@@ -155,14 +206,15 @@ class RolloutMachine(RuleBasedStateMachine):
 
     # Commands that change rules. Any of them may refuse.
 
-    @rule(key=KEYS, value=VALUES, scope=SCOPES, is_temporary=st.booleans(), syncs=st.booleans())
+    @rule(key=KEYS | NESTED_KEYS, value=VALUES, scope=SCOPES, is_temporary=st.booleans(), syncs=st.booleans())
     def set_rule(self, key: str, value: int, scope: dict[str, Any], is_temporary: bool, syncs: bool) -> None:
         self.note_edit()
-        self.fuel.env.overrides.set(key, value, duration="1d" if is_temporary else None, **scope)
+        with suppress(SettingsError):  # Rules for two roles may conflict, and node 4 has no Nova.
+            self.fuel.env.overrides.set(key, build_value(key, value), duration="1d" if is_temporary else None, **scope)
         if syncs:
             self.fuel.cloud.sync()
 
-    @rule(key=KEYS, scope=SCOPES)
+    @rule(key=KEYS | NESTED_KEYS, scope=SCOPES)
     def unset_rule(self, key: str, scope: dict[str, Any]) -> None:
         self.note_edit()
         with suppress(ConfigDBSyncError):
@@ -185,6 +237,13 @@ class RolloutMachine(RuleBasedStateMachine):
         self.note_edit()
         self.fuel.cloud.cli("config", "override", "--key", "workers", "--type", "int", "--value", value)
 
+    @rule(values=st.dictionaries(st.sampled_from(["workers", "nova"]), VALUES), syncs=st.booleans())
+    def replace_raw_overrides_as_another_tool(self, values: dict[str, int], syncs: bool) -> None:
+        self.note_edit()
+        self.fuel.cloud.put_overrides(None, "astute", {key: build_value(key, value) for key, value in values.items()})
+        if syncs:
+            self.fuel.cloud.sync()
+
     @rule()
     def move_rules_to_another_node(self) -> None:
         self.note_edit()
@@ -198,7 +257,12 @@ class RolloutMachine(RuleBasedStateMachine):
 
     # Rollouts
 
-    @rule(values=st.dictionaries(KEYS, st.none() | VALUES, min_size=1), scope=SCOPES, syncs=st.booleans(), **ROLLOUTS)
+    @rule(
+        values=st.dictionaries(KEYS | NESTED_KEYS, st.none() | VALUES, min_size=1, max_size=2),
+        scope=SCOPES,
+        syncs=st.booleans(),
+        **ROLLOUTS,
+    )
     def change_and_roll_out(
         self, values: dict[str, int | None], scope: dict[str, Any], syncs: bool, **options: Any
     ) -> None:
@@ -207,6 +271,7 @@ class RolloutMachine(RuleBasedStateMachine):
                 self.unset_rule(key, scope)
             else:
                 self.set_rule(key, value, scope, is_temporary=False, syncs=syncs)
+            self.assert_held_nodes_keep_their_values()
         self.roll_out(**options)
 
     @rule(**ROLLOUTS)
@@ -240,6 +305,7 @@ class RolloutMachine(RuleBasedStateMachine):
             self.note_outcome(report)
         self.fuel.bus.on_call = lambda: None
         self.fuel.engine.failing.clear()
+        self.has_synced = True
         self.note_users()
         if ending == "SIGKILL" and any("interrupted" in warning for warning in self.fuel.env.plan_rollout().warnings):
             self.fuel.cloud.cli("status")
@@ -261,8 +327,11 @@ class RolloutMachine(RuleBasedStateMachine):
         assert engine.transactions[transaction_id].fields["status"] == "ready"
         for node_id in self.nova_ids:
             self.fuel.get_node(node_id).restart(NOVA)
-        self.assert_blocked_values_have_not_spread()
+        self.assert_held_values_have_not_spread()
         self.note_users()
+        for (node_id, name), value in list(self.used.items()):
+            if self.look_up(name, node_id) != value and (node_id, name) not in self.kept:
+                del self.used[node_id, name]
 
     @precondition(lambda self: len(self.node_ids) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller", "cinder"]))
@@ -286,7 +355,11 @@ class RolloutMachine(RuleBasedStateMachine):
         waiting_ids: dict[Pair, set[int]] = defaultdict(set)
         for node_id in self.nova_ids:
             for leaf in plan.values.get(str(node_id), ()):
-                key = format_key(leaf.cause)
+                key = format_key(leaf.key)
+                if key in SETTINGS and leaf.before.kind != "unknown" and not leaf.is_unchanged:
+                    self.kept |= {pair: value for pair, value in self.used.items() if pair[1] == key}
+                if key not in TITLES:
+                    continue
                 pair = key, int(str(leaf.after.value)) if leaf.after.kind == "value" else self.fuel_values[key]
                 if node_id not in self.find_users(*pair) | (self.unchecked_ids & self.former_users[pair]):
                     waiting_ids[pair].add(node_id)
@@ -294,15 +367,38 @@ class RolloutMachine(RuleBasedStateMachine):
             self.holders[pair] = self.find_users(*pair) | (self.find_recipients(*pair) - waiting_ids[pair])
             if self.former_users[pair]:
                 self.shared_pairs.add(pair)
+        self.has_synced = False
+        self.free(plan.first_ids)
         self.note_start(plan.batches[0].node_ids if plan.batches else [])
 
+    def free(self, node_ids: Collection[str]) -> None:
+        self.kept = {pair: value for pair, value in self.kept.items() if str(pair[0]) not in node_ids}
+
+    def forget_returned_settings(self) -> None:
+        """Stop watching a setting once the overrides would give every held node the value that it keeps."""
+        if not self.kept:
+            return
+        with open_view(self.fuel.env.session, self.fuel.env.id) as view:
+            rule_set = replace(view.read_rules(), holds=())
+            nodes = {
+                int(data.node.id): render(data, rule_set, view.now) for data in view.read_nodes(view.inventory.nodes)
+            }
+        waiting = {
+            name for (node_id, name), value in self.kept.items() if get_setting(nodes[node_id].effective, name) != value
+        }
+        self.kept = {pair: value for pair, value in self.kept.items() if pair[1] in waiting}
+
     def note_start(self, node_ids: list[str]) -> None:
+        self.free(node_ids)
+        self.used = {pair: value for pair, value in self.used.items() if str(pair[0]) not in node_ids}
         self.unchecked_ids.update(map(int, node_ids))
         for holder_ids in self.holders.values():
             holder_ids.update(map(int, node_ids))
 
     def note_outcome(self, report: RolloutReport) -> None:
         self.unchecked_ids.difference_update(map(int, report.deployed_ids))
+        for node_id in {*map(int, report.deployed_ids)}.intersection(self.nova_ids):
+            self.used |= {(node_id, name): self.look_up(name, node_id) for name in SETTINGS}
         labels = {failure.label for failure in report.stopped_values}
         self.failed_pairs |= {(key, BAD) for key in TITLES if f"{key} = {BAD}" in labels}
         if not (report.errors or report.undeployed or report.unstarted_ids):
@@ -310,9 +406,13 @@ class RolloutMachine(RuleBasedStateMachine):
             leaves = (leaf for node_leaves in report.plan.values.values() for leaf in node_leaves)
             self.failed_pairs -= {(format_key(leaf.cause), BAD) for leaf in leaves if str(leaf.after.value) == str(BAD)}
             self.note_edit()
+            failed_keys = [failure.key for failure in report.stopped_values]
+            self.kept = {
+                pair: value for pair, value in self.kept.items() if overlaps_any(parse_key(pair[1]), failed_keys)
+            }
 
     def note_edit(self) -> None:
-        """Forget the blocked pairs that a change of the rules may release."""
+        """Forget the held pairs that a change of the rules may release."""
         self.holders = {pair: node_ids for pair, node_ids in self.holders.items() if pair in self.failed_pairs}
 
     def note_users(self) -> None:
@@ -337,10 +437,8 @@ class RolloutMachine(RuleBasedStateMachine):
         return {node_id for node_id in self.nova_ids if self.look_up(key, node_id) == value}
 
     def look_up(self, key: str, node_id: int) -> Any:
-        if key == "workers":
-            return self.fuel.cloud.read_effective(node_id).get(key)
-        options = self.fuel.cloud.read_effective(node_id, "override/node").get("configuration", {})
-        return options.get("nova_config", {}).get(NEW_OPTION, {}).get("value")
+        source = get_source(key)
+        return get_setting({source: self.fuel.cloud.read_effective(node_id, source)}, key)
 
 
 @pytest.mark.parametrize("previous", [None, 4])
