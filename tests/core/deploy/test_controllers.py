@@ -315,8 +315,8 @@ class TestCause:
         fuel.engine.actions["update_hosts"] = lambda node_id: fuel.get_node(node_id).stop("nova-scheduler")
         fuel.env.overrides.set("workers", 5, node=1)
         assert fuel.env.deploy().errors
-        fuel.env.overrides.set("workers", 6, node=1)
-        fuel.engine.deploy_changes(force=True)  # The key is deployed now, and the service is still down.
+        fuel.env.overrides.unset("workers", node=1)
+        fuel.engine.deploy_changes(force=True)  # The removal is deployed now, and the service is still down.
         del fuel.engine.actions["update_hosts"]
         fuel.cloud.sync()
         assert list_outages(fuel) == ["down since a deployment: nova-scheduler"]

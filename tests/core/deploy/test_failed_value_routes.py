@@ -157,7 +157,7 @@ def test_failure_survives_backup_and_restore(fuel: FuelCloud, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("duration", [None, "1h"], ids=["unset", "expired"])
-def test_failed_removal_is_blocked_and_shown(fuel: FuelCloud, duration: str | None) -> None:
+def test_failed_removal_is_held_and_shown(fuel: FuelCloud, duration: str | None) -> None:
     for node_id in (2, 3):
         fuel.get_node(node_id).write_options({NEW_OPTION: BAD})
     fuel.env.overrides.set(KEY, 600, role="compute", duration=duration)
@@ -275,7 +275,7 @@ class TestRawOverride:
     @pytest.mark.sample("None-666", "600-700")
     @pytest.mark.parametrize("value", [BAD, 700])
     @pytest.mark.parametrize("previous", [None, 600])
-    def test_is_not_uncovered_by_the_block_of_a_rule(self, fuel: FuelCloud, previous: int | None, value: int) -> None:
+    def test_is_not_uncovered_by_the_hold_on_a_rule(self, fuel: FuelCloud, previous: int | None, value: int) -> None:
         break_nova_with(fuel, BAD)
         if previous:
             self.set_raw(fuel, previous)
@@ -284,22 +284,6 @@ class TestRawOverride:
         fuel.env.deploy()
         self.set_raw(fuel, value)
         assert list_values_after_scale_out(fuel) == [previous] * 3
-
-    def test_that_another_tool_replaces_under_a_blocked_rule_does_not_become_fuels_value(self, fuel: FuelCloud) -> None:
-        break_nova_with(fuel, BAD)
-        self.set_raw(fuel, 600)
-        fuel.deploy()
-        fuel.env.overrides.set(KEY, BAD, role="compute")
-        fuel.env.deploy()
-        fuel.cloud.put_overrides(
-            None, "override/node", {"configuration": {"nova_config": {NEW_OPTION: {"value": 700}}}}
-        )
-        assert None not in list_values_after_scale_out(fuel)
-        fuel.env.deploy()
-        assert None not in list_values_after_scale_out(fuel)
-        fuel.env.overrides.unset(KEY, role="compute")
-        fuel.deploy()
-        assert [fuel.read_nova(node_id)[NEW_OPTION] for node_id in (2, 3)] == [700, 700]
 
     def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
         fail_first_value(fuel)

@@ -166,7 +166,7 @@ def test_retry_needs_the_command_that_has_failed(computes: MemoryCloud) -> None:
     assert computes.deploy(retry=True, check="true").exit_code == ExitCode.OK
 
 
-def test_every_key_of_a_failed_batch_is_blocked(computes: MemoryCloud) -> None:
+def test_every_key_of_a_failed_batch_is_held(computes: MemoryCloud) -> None:
     computes.override("nova.conf:DEFAULT/other", 1, "123")
     deploy_value(computes, OPTION, BAD)
     assert list_failures(computes) == ["nova.conf:DEFAULT/other = 1", f'{OPTION} = "bad"']
@@ -180,7 +180,7 @@ def test_repair_that_fails_does_not_blame_the_value_that_had_passed(computes: Me
     assert list_failures(computes) == ['workers = "bad"']
 
 
-def test_change_stays_blocked_and_is_rolled_back_if_its_failure_cannot_be_recorded(computes: MemoryCloud) -> None:
+def test_change_stays_held_and_is_rolled_back_if_its_failure_cannot_be_recorded(computes: MemoryCloud) -> None:
     computes.override(OPTION, BAD, "123")
     with mock.patch.object(HoldEditor, "fail_batch", side_effect=BusyError("locked")):
         report = computes.deploy()

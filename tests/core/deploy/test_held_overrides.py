@@ -116,6 +116,7 @@ def test_failed_removal_of_a_raw_override_is_held_until_a_retry(
 
 
 @pytest.mark.parametrize(("key", "value"), [("nova", MAPPING | {"port": 5}), ("nova.port", 5)])
+@pytest.mark.sample("nova.port-5")
 def test_removal_of_a_rule_that_shadows_a_raw_override_is_deployed(fuel: FuelCloud, key: str, value: Any) -> None:
     write_raw(fuel, MAPPING)
     fuel.env.overrides.set(key, value, all_nodes=True)
@@ -258,6 +259,7 @@ class TestStoredVersions:
 
 
 @pytest.mark.parametrize("first_step", ["sync", "correction"])
+@pytest.mark.sample("sync")
 def test_failed_rollout_of_0_1_4_becomes_a_hold(fuel: FuelCloud, first_step: str) -> None:
     """The raw override was deployed, and then a rule inside it passed on node 1 and failed on node 2."""
     write_raw(fuel, MAPPING)

@@ -1,4 +1,4 @@
-"""U39: a rollout blocks its whole change before the first batch, and only its success releases it."""
+"""U39: a rollout holds its whole change before the first batch, and only its success releases it."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def test_no_part_of_a_change_reaches_a_node_before_its_batch(
     assert [node_id for node_id in data if data[node_id] != observer.old_data[node_id]] == ["1"]
 
 
-def test_value_that_a_task_rejects_is_blocked_until_a_retry(computes: MemoryCloud) -> None:
+def test_value_that_a_task_rejects_is_held_until_a_retry(computes: MemoryCloud) -> None:
     computes.engine.failing.add(("1", "update_hosts"))
     computes.override("workers", 9, "123")
     report = computes.deploy()
@@ -124,14 +124,14 @@ def test_stage_that_fails_on_the_master_needs_no_retry(computes: MemoryCloud) ->
     assert (computes.deploy().exit_code, computes.list_values("workers")) == (ExitCode.OK, [9, 9, 9])
 
 
-def test_block_does_not_uncover_the_same_value_in_a_mapping(computes: MemoryCloud) -> None:
+def test_hold_does_not_uncover_the_same_value_in_a_mapping(computes: MemoryCloud) -> None:
     deploy_values(computes, {OPTION: BAD})
     computes.override("configuration.nova_config", {TITLE: {"value": BAD}}, "123")
     computes.deploy_in_fuel()
     assert computes.list_values() == [None] * 3
 
 
-def test_block_does_not_uncover_another_value_in_a_mapping(computes: MemoryCloud) -> None:
+def test_hold_does_not_uncover_another_value_in_a_mapping(computes: MemoryCloud) -> None:
     deploy_values(computes, {OPTION: BAD})
     deploy_values(computes, {"configuration.nova_config": {TITLE: {"value": 5}}})
     computes.deploy_in_fuel()
@@ -139,7 +139,7 @@ def test_block_does_not_uncover_another_value_in_a_mapping(computes: MemoryCloud
     assert (deploy_values(computes, {OPTION: None}), computes.list_values()) == (ExitCode.OK, [5] * 3)
 
 
-def test_block_does_not_uncover_a_mapping_that_drops_the_deployed_value(computes: MemoryCloud) -> None:
+def test_hold_does_not_uncover_a_mapping_that_drops_the_deployed_value(computes: MemoryCloud) -> None:
     deploy_values(computes, {"configuration.nova_config": {TITLE: {"value": 4}}})
     deploy_values(computes, {OPTION: BAD})
     old_data = render_nodes(computes)
@@ -172,7 +172,7 @@ class TestFailedRemoval:
         assert controllers.list_values("workers") == [4, 4, 4]
         assert [failure.label for failure in controllers.plan().failures] == ["the removal of workers"]
 
-    def test_is_corrected_by_another_value_and_blocked_if_it_is_repeated(self, controllers: MemoryCloud) -> None:
+    def test_is_corrected_by_another_value_and_held_if_it_is_repeated(self, controllers: MemoryCloud) -> None:
         assert deploy_values(controllers, {"workers": 6}) == ExitCode.OK
         controllers.override("workers", None, "123")
         controllers.deploy_in_fuel()
@@ -195,7 +195,7 @@ class TestKeysThatWereTriedTogether:
         controllers.deploy_in_fuel()
         assert (controllers.list_values(title), controllers.list_values(OTHER_TITLE)[1:]) == ([4] * 3, [None] * 2)
 
-    def test_stay_blocked_for_fuel_if_the_wrong_one_is_removed(self, controllers: MemoryCloud, title: str) -> None:
+    def test_stay_held_for_fuel_if_the_wrong_one_is_removed(self, controllers: MemoryCloud, title: str) -> None:
         controllers.override(OTHER_OPTION, None, "123")
         controllers.deploy_in_fuel()
         assert controllers.list_values(title) == [4] * 3
@@ -213,7 +213,7 @@ class TestKeysThatWereTriedTogether:
         controllers.deploy_in_fuel()
         assert controllers.list_values(title) == [4, 4, BAD]
 
-    def test_do_not_block_another_key(self, controllers: MemoryCloud, title: str) -> None:
+    def test_do_not_hold_another_key(self, controllers: MemoryCloud, title: str) -> None:
         assert deploy_values(controllers, {"nova.conf:DEFAULT/third": 7}) == ExitCode.PARTIAL
         assert (controllers.list_values(title), controllers.list_values("DEFAULT/third")) == ([4] * 3, [7] * 3)
 
@@ -262,7 +262,7 @@ def test_second_plan_that_is_declined_records_nothing(computes: MemoryCloud) -> 
 
 
 @pytest.mark.parametrize("is_resumed", [False, True])
-def test_success_on_a_selected_node_leaves_nothing_blocked(computes: MemoryCloud, is_resumed: bool) -> None:
+def test_success_on_a_selected_node_leaves_nothing_held(computes: MemoryCloud, is_resumed: bool) -> None:
     computes.selected_ids = ["2"]
     computes.override(OPTION, 5, "123")
     if is_resumed:

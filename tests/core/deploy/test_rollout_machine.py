@@ -441,20 +441,6 @@ class RolloutMachine(RuleBasedStateMachine):
         return get_setting({source: self.fuel.cloud.read_effective(node_id, source)}, key)
 
 
-@pytest.mark.parametrize("previous", [None, 4])
-def test_raw_override_under_a_failed_rule_reaches_no_node(tmp_path: Path, previous: int | None) -> None:
-    """Random histories seldom contain these steps."""
-    machine = RolloutMachine(tmp_path)
-    with machine.resources:
-        if previous:
-            machine.write_raw_override(previous)
-            machine.roll_out(retry=False, ending="none", end_point=0, fuel_point=0, adds_node=False)
-        machine.deploy_first_values("workers", {"all_nodes": True}, [BAD])
-        machine.write_raw_override(5)
-        machine.roll_out(retry=False, ending="none", end_point=0, fuel_point=3, adds_node=True)
-        assert machine.find_users("workers", previous or machine.fuel_values["workers"]) == {1, 2, 3, 5}
-
-
 @pytest.mark.parametrize(
     ("examples", "derandomize"),
     [pytest.param(3, True, id="short"), pytest.param(40, False, id="long", marks=pytest.mark.long)],

@@ -134,7 +134,7 @@ def test_unverified_change_on_a_silent_node_stops_no_rollout(computes: MemoryClo
     assert computes.deploy(confirm=confirm).exit_code == ExitCode.OK
 
 
-def test_removal_is_blocked_too(controllers: MemoryCloud) -> None:
+def test_removal_is_held_too(controllers: MemoryCloud) -> None:
     controllers.override("workers", 4, "123")
     controllers.deploy()
     controllers.nodes["2"].bad_values[2] = SERVICE
@@ -185,7 +185,7 @@ def test_failed_rollout_spares_an_option_that_was_in_use(computes: MemoryCloud) 
     assert list_blocked(computes) == [f'{OPTION} = "bad"']
 
 
-def test_option_that_has_passed_a_check_is_not_blocked_with_a_new_one(computes: MemoryCloud) -> None:
+def test_option_that_has_passed_a_check_is_not_held_with_a_new_one(computes: MemoryCloud) -> None:
     deploy_unverified(computes, "nova.conf:DEFAULT/other", 1)
     run_job(computes)
     deploy_unverified(computes, OPTION, BAD)
