@@ -241,8 +241,8 @@ class RolloutMachine(RuleBasedStateMachine):
     def replace_raw_overrides_as_another_tool(self, values: dict[str, int], syncs: bool) -> None:
         self.note_edit()
         self.fuel.cloud.put_overrides(None, "astute", {key: build_value(key, value) for key, value in values.items()})
-        if syncs:
-            self.fuel.cloud.sync()
+        # As on an external ConfigDB, nothing notices the write until a command runs.
+        self.fuel.cloud.cli("sync" if syncs else "status")
 
     @rule()
     def move_rules_to_another_node(self) -> None:
