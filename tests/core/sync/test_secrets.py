@@ -60,8 +60,8 @@ def test_secrets_are_never_revealed(cli: CommandLine, tmp_path: Path, nodes_dir:
     assert "<masked" in all_output
     cells = list(iter_cells(state_dir / "configdb-sync.sqlite"))
     assert len({name for name, _ in cells}) > 20
-    # Records of overridden keys must hold the real values.
-    assert {name for name, raw in cells if CANARY.encode() in raw} == {"records.body"}
+    # The records of overridden keys, and the versions that a hold copies, must have the real values.
+    assert {name for name, raw in cells if CANARY.encode() in raw} == {"records.body", "override_versions.body"}
     for path in state_dir.iterdir():
         assert path.stat().st_mode & 0o077 == 0
         if "sqlite" not in path.name:
