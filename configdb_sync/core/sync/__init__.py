@@ -1,6 +1,6 @@
 """Synchronize nodes with ConfigDB.
 
-The ``run`` module takes each node through five steps, each of which is a subpackage::
+``run.sync_node`` performs the deployment task for one node. Its code is in five subpackages, which run in this order::
 
     read        read the node's files, identity and ConfigDB data     ->  OpenNode
     attribute   separate each file's base values from its overrides   ->  NodeValues
@@ -8,7 +8,7 @@ The ``run`` module takes each node through five steps, each of which is a subpac
     write       upload and verify the values, and replace the files   ->  NodeReport
     report      format the outcome as text, Markdown or JSON
 
-The first three steps change nothing, and ``configdb-sync plan`` stops after them. The ``node_steps`` module calls them
+The first three change nothing, and ``configdb-sync plan`` stops after them. The ``node_steps`` module calls them
 in order. The ``cleanup`` subpackage deletes stored data about nodes and tenants that no longer exist.
 
 These terms are used throughout the package:

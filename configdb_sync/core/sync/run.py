@@ -1,6 +1,7 @@
 """Coordinate a sync: select the nodes, process each node, and store the results (U4).
 
-Nodes are read sequentially and processed in parallel. Only a few nodes are in memory at a time (U13).
+Start at ``sync_node``, which takes one node through the four steps of the task ``upload_data_to_configdb``. Nodes are
+read sequentially and processed in parallel. Only a few nodes are in memory at a time (U13).
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ from configdb_sync.core.sync.read.from_files import FileSource
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
 from configdb_sync.core.sync.report.text import PrintablePlan
-from configdb_sync.core.sync.write.apply import apply_node
+from configdb_sync.core.sync.write.apply import NodeApplier, NodeWork
 from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
@@ -61,6 +62,40 @@ from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import Problem, RunJournal
 
 T = TypeVar("T")
+
+
+def sync_node(context: RunContext, files: NodeSnapshot | NodeError, on_plan: Callable[[NodeWork], None]) -> NodeReport:
+    """Sync one node with ConfigDB, and return a report that includes any failures (U6 to U10).
+
+    Args:
+        context: The settings and connections of the sync.
+        files: The node's files as ``process_nodes`` fetched them, normally over MCollective, or the error in doing so.
+        on_plan: Called with the node's plan before anything changes. It may raise an error to reject the plan.
+
+    Raises:
+        ConfigDBSyncError: The whole sync must stop (see ``CircuitBreaker``).
+    """
+    # Step 1: Read the node's files, and compare them with ConfigDB.
+    work = plan_node(context, files)
+    on_plan(work)
+    if work.node is None:
+        return NodeReport(work.plan, problems=work.plan.problems)
+    applier = NodeApplier(work.node, work)
+
+    # Step 2: Create the environment and its tenant's data sources.
+    applier.create_data_sources()
+
+    # Step 3: Upload the values, and the overrides that the rules give for these values.
+    applier.upload_values()
+    applier.store_overrides()
+    applier.store_hierarchy()
+
+    # Step 4: Write the effective data back to the node.
+    applier.verify_effective_data()
+    if work.node.supports_writes:
+        applier.write_files()
+        applier.record_synced_digests()
+    return applier.build_report()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -163,18 +198,19 @@ class Run(RunInputs):
             self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
 
-        def sync_node(snapshot: NodeSnapshot | NodeError) -> NodeReport:
-            work = plan_node(context, snapshot)
+        def check_and_record_plan(work: NodeWork) -> None:
             if expected_plan is not None:
                 expected_plan.check(work.plan)
             if self.tracker is not None and work.rendering is not None and self.source.supports_writes:
                 with self.optional_steps.attempt(Step.TRACKING):
                     self.tracker.save_overrides(work.rendering)
-            report = apply_node(work)
+
+        def process_node(snapshot: NodeSnapshot | NodeError) -> NodeReport:
+            report = sync_node(context, snapshot, check_and_record_plan)
             failpoints.hit("node-done")
             return report
 
-        for node_id, outcome in process_nodes(self.nodes, node_ids, sync_node, context.deadline, options.parallel):
+        for node_id, outcome in process_nodes(self.nodes, node_ids, process_node, context.deadline, options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
                 # No more nodes are started, but the nodes in progress will finish and must still be recorded.
                 progress.stop(outcome)

@@ -16,7 +16,7 @@ from configdb_sync.api.wiring.tracking import open_tracker
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.tracking.deployed_overrides import decode_versions
-from configdb_sync.core.sync.write.apply import _NodeApplier
+from configdb_sync.core.sync.write.apply import NodeApplier
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
 from tests.core.deploy.conftest import FuelCloud
 
@@ -209,7 +209,7 @@ class TestStoredVersions:
     def test_are_written_before_the_file(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set("nova.port", 4, all_nodes=True)
         with (
-            mock.patch.object(_NodeApplier, "write_files", side_effect=KeyboardInterrupt),
+            mock.patch.object(NodeApplier, "write_files", side_effect=KeyboardInterrupt),
             pytest.raises(KeyboardInterrupt),
         ):
             fuel.cloud.sync()

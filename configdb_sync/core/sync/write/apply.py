@@ -89,27 +89,12 @@ class NodeWork:
         return {problem.data_source for problem in self.plan.problems if problem.data_source} - self.decisions.keys()
 
 
-def apply_node(work: NodeWork) -> NodeReport:
-    """Apply as much of a node's plan as possible, and return a report that includes any failures.
+class NodeApplier:
+    """Applies one node's plan. ``run.sync_node`` calls the steps in order.
 
-    Errors that must stop the whole sync are raised (see ``CircuitBreaker``).
+    A failed document is removed from ``active``, so later steps skip it. Errors that must stop the whole sync are
+    raised (see ``CircuitBreaker``).
     """
-    if work.node is None:
-        return NodeReport(work.plan, problems=work.plan.problems)
-    applier = _NodeApplier(work.node, work)
-    applier.upload()
-    applier.store_overrides()
-    if work.node.supports_writes:
-        applier.store_hierarchy()
-    applier.verify_effective_data()
-    if work.node.supports_writes:
-        applier.write_files()
-        applier.record_synced_digests()
-    return applier.build_report()
-
-
-class _NodeApplier:
-    """Applies one node's plan step by step. Failed documents are removed from ``active``, so later steps skip them."""
 
     def __init__(self, node: OpenNode, work: NodeWork) -> None:
         self.node = node
@@ -131,15 +116,22 @@ class _NodeApplier:
             name: None if name in node.records.newer else record for name, record in node.records.local.items()
         }
 
-    def upload(self) -> None:
-        """Create missing data sources, and upload the values that changed."""
+    def create_data_sources(self) -> None:
+        """Create the environment and the node's data sources in ConfigDB, unless they exist (U6)."""
+        if not self.active or (self.context.remote.exists and not self.changes):
+            return
+        try:
+            self.context.remote.create_missing(tuple(self.node.node_map.sources))
+            failpoints.hit("environment-created")
+            self.node.remote.confirm()
+        except ConfigDBSyncError as error:
+            self._fail_documents(error, list(self.active))
+
+    def upload_values(self) -> None:
+        """Upload the values that changed (U9)."""
         if not self.active:
             return
         try:
-            if self.changes or not self.context.remote.exists:
-                self.context.remote.create_missing(tuple(self.node.node_map.sources))
-                failpoints.hit("environment-created")
-                self.node.remote.confirm()
             self._save_values_before_edits()
             self._record_stale_values()
         except ConfigDBSyncError as error:
@@ -167,8 +159,8 @@ class _NodeApplier:
             self._fail_documents(error.with_context(phase="render"), list(filter(rendering.is_changed, data_sources)))
 
     def store_hierarchy(self) -> None:
-        """Store the node's Hiera hierarchy for use in lookups."""
-        if self.active:
+        """Store the node's Hiera hierarchy for use in lookups, if the sync reads the node's real files."""
+        if self.active and self.node.supports_writes:
             try:
                 self.node.remote.store_hierarchy(self.node.complete_hierarchy())
             except ConfigDBSyncError as error:
