@@ -413,6 +413,8 @@ def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks
             failures[rule] = "ConfigDB, which cannot remove a top-level key"
         elif rule.data_source is not None and rule.data_source not in data.values:
             failures[rule] = f"the missing data source {rule.data_source}"
+        elif not data.hierarchy and not rule.remove and not _choose_sources(data, blocks, rule):
+            failures[rule] = "a hiera.yaml that lists no file in the data_sources setting"
         elif not blocks and (path := _find_hidden_file(data, rule)):
             failures[rule] = f"{path}, which has the rest of {format_key([key])} but is not a data source"
         else:

@@ -57,6 +57,20 @@ def test_file_is_reported_until_it_is_declared_again(empty_cloud: Cloud, case: s
     cloud.sync()
 
 
+@pytest.mark.sample("fresh=1-sqlite")
+@pytest.mark.parametrize("assignment", ["fresh=1", "fresh.nested=1", "rabbit.fresh=1"])
+def test_key_that_no_data_source_can_take_is_rejected(empty_cloud: Cloud, assignment: str) -> None:
+    """Such a rule was reported as synced, although it changed no file."""
+    cloud = empty_cloud
+    cloud.add_node(1)
+    cloud.write(1, "site", {"banner": "old"})
+    set_hierarchy(cloud, "site")
+    assert cloud.cli("sync", "--from", cloud.root).code == 0
+    result = cloud.cli("override", "set", assignment, "--all", "--new-key")
+    assert result.code != 0
+    assert "lists no file in the data_sources setting" in " ".join(result.err.split())
+
+
 def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
     cloud = empty_cloud
     override_site(cloud)
