@@ -1,4 +1,4 @@
-"""Show a sync, an override, a tenant and its status, on a temporary copy of some node directories."""
+"""Show a sync, an override over HTTP, a tenant and its status, on a temporary copy of some node directories."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import tempfile
 import textwrap
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from pathlib import Path
 
@@ -41,6 +41,7 @@ NODES = "nodes"
 WIDTH = 96
 TENANT = "blue"
 HTTP_TIMEOUT_SECONDS = 120
+IGNORED_FILES_NOTE = "not a data source, ignored: "
 
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
@@ -48,8 +49,8 @@ Puppet reads them. In every deployment, this plugin's task runs `configdb-sync s
 ConfigDB and writes them back with your overrides. This demo does not need Fuel: it works on a copy of {source}.
 """
 CONCLUSION = """
-Next, run `script/lab` as root. It starts a small cloud with a real RabbitMQ and MCollective, in which you can run
-Fuel's task upload_data_to_configdb and roll out a change.
+Next, follow docs/tutorial.md to run the commands yourself. If you are root, `script/lab` then starts a small cloud
+with a real RabbitMQ and MCollective, in which you can run Fuel's task and roll out a change.
 """
 
 
@@ -101,25 +102,25 @@ class Session:
     def print_output(self, text: str) -> None:
         self._console.out(text)
 
-    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0) -> None:
-        """Print a command and its output. With ``summary_only``, print only the first line of the output.
+    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0) -> str:
+        """Print a command and its output, and return the output. With ``summary_only``, print only the first line.
 
         Raises ``DemoError`` unless the command exits with ``exit_code``.
         """
         self.print_command(f"{shlex.join(arguments)}{' | head -1' if summary_only else ''}")
         process = subprocess.run(
-            arguments,
-            cwd=self._directory,
-            env=self.environ,
-            check=False,
-            stdout=subprocess.PIPE if summary_only else None,
-            text=True,
+            arguments, cwd=self._directory, env=self.environ, check=False, stdout=subprocess.PIPE, text=True
         )
         is_expected = process.returncode == exit_code
-        if summary_only:
-            self.print_output(process.stdout.partition("\n")[0] if is_expected else process.stdout)
+        output = process.stdout.rstrip("\n")
+        self.print_output(output.partition("\n")[0] if summary_only and is_expected else output)
         if not is_expected:
             raise DemoError(f"the command ended with exit code {process.returncode} instead of {exit_code}")
+        return output
+
+    def sync(self, *options: str) -> str:
+        """Sync the nodes, print the summary, and return the complete output. Raises ``DemoError``."""
+        return self.run_command("configdb-sync", "sync", "--from", NODES, *options, summary_only=True)
 
     def fetch_tenant_token(self) -> str:
         """Return the tenant's token. Print the command but not the token. Raises ``DemoError``."""
@@ -159,19 +160,21 @@ class Session:
                 process.wait()
 
     def send_request(
-        self, caller: ApiUser, method: str, path: str, expected: HTTPStatus = HTTPStatus.OK
+        self, caller: ApiUser, method: str, path: str, expected: HTTPStatus = HTTPStatus.OK, body: object = None
     ) -> requests.Response:
-        """Print and send an HTTP request. Raises ``DemoError`` unless the response has the expected status.
+        """Print and send an HTTP request with an optional JSON body. Raises ``DemoError`` on an unexpected status.
 
         The status is printed too, unless it is 200. In that case, the caller prints the relevant part of the body.
         """
-        url = f"{caller.url}/v1.0/{path}"
-        self.print_command(f"{method} {url}", prompt=f"{caller.name}>")
+        self.print_command(f"{method} {path}", prompt=f"{caller.name}>")
+        if body is not None:
+            self.print_command(json.dumps(body), prompt=" " * len(f"{caller.name}>"))
         with requests.Session() as http:
             # A proxy from the environment would see the token, and could not reach this machine's loopback address.
             http.trust_env = False
+            http.headers["X-Auth-Token"] = caller.token
             response = http.request(
-                method, url, headers={"X-Auth-Token": caller.token}, allow_redirects=False, timeout=HTTP_TIMEOUT_SECONDS
+                method, caller.url + path, json=body, allow_redirects=False, timeout=HTTP_TIMEOUT_SECONDS
             )
         if response.status_code != expected:
             raise DemoError(f"the service answered {response.status_code} instead of {expected}: {response.text:.300}")
@@ -269,6 +272,9 @@ def show_changed_lines(session: Session, key: str, old_files: Mapping[str, bytes
 
 def restore_files(session: Session, original_files: Mapping[str, bytes]) -> None:
     """Simulate a deployment, in which Fuel rewrites the files without the overrides."""
+    # If no file can take a new key, the sync creates one. A reinstalled node would not have it.
+    for name in read_files(session.nodes).keys() - original_files.keys():
+        (session.nodes / name).unlink()
     for name, content in original_files.items():
         if not (session.nodes / name).is_symlink():
             (session.nodes / name).write_bytes(content)
@@ -299,37 +305,82 @@ def show_status(session: Session, tenant: ApiUser, path: str, expected: str) -> 
         raise DemoError(f"the status of {path} is {status} instead of {expected}")
 
 
-def show_tenant(session: Session, node_id: str, environment: str) -> None:
+def show_upload(session: Session, environment: str) -> None:
+    """Run the first sync, and show its note about files that it ignores. Raises ``DemoError``."""
+    session.print_heading("1. Upload the nodes' settings, and start the API")
+    # Fuel has no common.yaml, but most other Hiera trees keep their settings there.
+    has_common_file = any(session.nodes.glob("node-*/etc/hiera/common.yaml"))
+    output = session.sync("--env", environment, *(("--data-sources", "common") if has_common_file else ()))
+    if note := next((line for line in output.splitlines() if IGNORED_FILES_NOTE in line), None):
+        session.print_paragraph(note)
+
+
+def show_override(session: Session, tool: ApiUser, node_id: str, facts: NodeFacts) -> None:
+    """Follow a tool's override from its request to its removal. Raises ``DemoError``."""
+    original_files = read_files(session.nodes)
+    key, value = choose_override(read_node(session, node_id), facts)
+    rule = {"key": key, "value": value, "node": node_id} | ({} if key in facts.scope else {"new_key": True})
+    rules_path = f"/environments/{facts.environment}/rules/demo"
+
+    session.print_heading(f"2. Override a key over HTTP, and write it to node {node_id}")
+    rule_set = session.send_request(tool, "PUT", rules_path, body={"overrides": [rule]}).json()
+    session.print_output(f"state: {rule_set['state']}")
+    if rule_set["state"] != "pending":
+        raise DemoError(f"the rule has no effect: {rule_set['overrides'][0]['status']['states'][0]['cause']}")
+    session.sync()
+    show_changed_lines(session, key, original_files)
+
+    session.print_heading("3. Keep the override through a deployment")
+    session.print_paragraph("Fuel rewrites the files without the override. The next sync writes it again:")
+    restore_files(session, original_files)
+    session.sync()
+    session.run_command("configdb-sync", "lookup", key, "--node", node_id)
+
+    session.print_heading("4. Plan a rollout")
+    session.print_paragraph(
+        "The services still run with the old value. On a master, `deploy` redeploys the affected nodes in batches,"
+        " and checks after each batch that their services still run:"
+    )
+    session.run_command("configdb-sync", "deploy", "--dry-run")
+
+    session.print_heading("5. Remove the override")
+    session.send_request(tool, "DELETE", rules_path)
+    session.sync()
+    if changed_names := {name for name, _ in read_files(session.nodes).items() ^ original_files.items()}:
+        raise DemoError(f"these files differ from what Fuel wrote: {', '.join(sorted(changed_names))}")
+    session.print_paragraph("All files are byte for byte as Fuel wrote them.")
+
+
+def show_tenant(session: Session, operator: ApiUser, public_url: str, node_id: str, environment: str) -> None:
     """Hand the environment to a new tenant, which reads its data and follows its status. Raises ``DemoError``."""
     node = read_node(session, node_id)
     base_file = detect_layout(node.files).base_files[-1]
-    old_path, new_path = f"admin/environments/{environment}", f"{TENANT}/environments/{environment}"
+    old_path, new_path = f"/v1.0/admin/environments/{environment}", f"/v1.0/{TENANT}/environments/{environment}"
     data_source_path = f"{new_path}/resources/{Path(base_file).stem}"
 
-    session.print_heading("6. Hand the environment to a tenant over HTTP")
-    with session.serve_tenants() as (operator, public_url):
-        session.print_paragraph("An operator creates a tenant, and moves the environment's data sources to it:")
-        session.send_request(operator, "PUT", TENANT, HTTPStatus.CREATED)
-        session.send_request(operator, "POST", f"{old_path}/action/move?dest={TENANT}", HTTPStatus.SEE_OTHER)
-        session.print_paragraph("With its own token, the tenant can read its data, but not another tenant's data:")
-        tenant = ApiUser(TENANT, public_url, session.fetch_tenant_token())
-        values = session.send_request(tenant, "GET", f"{data_source_path}?level=nodes={node_id}").json()["effective"]
-        excerpt = {key: values[key] for key in ("debug", "deployment_id") if key in values}
-        session.print_output(f"{json.dumps(excerpt)} and {len(values) - len(excerpt)} more keys")
-        session.send_request(tenant, "GET", "admin/environments", HTTPStatus.UNAUTHORIZED)
+    session.print_heading("6. Hand the environment to a tenant")
+    session.print_paragraph("An operator creates a tenant, and moves the environment's data sources to it:")
+    session.send_request(operator, "PUT", f"/v1.0/{TENANT}", HTTPStatus.CREATED)
+    session.send_request(operator, "POST", f"{old_path}/action/move?dest={TENANT}", HTTPStatus.SEE_OTHER)
+    session.print_paragraph("With its own token, the tenant can read its data, but not another tenant's data:")
+    tenant = ApiUser(TENANT, public_url, session.fetch_tenant_token())
+    values = session.send_request(tenant, "GET", f"{data_source_path}?level=nodes={node_id}").json()["effective"]
+    excerpt = {key: values[key] for key in ("debug", "deployment_id") if key in values}
+    session.print_output(f"{json.dumps(excerpt)} and {len(values) - len(excerpt)} more keys")
+    session.send_request(tenant, "GET", "/v1.0/admin/environments", HTTPStatus.UNAUTHORIZED)
 
-        session.print_heading("7. Follow the status of the tenant's data source")
-        show_status(session, tenant, data_source_path, "ACTIVE")
-        target = ("--new-key", "--node", node_id, "-r", Path(base_file).stem)
-        session.run_command("configdb-sync", "override", "set", f"contact={TENANT}", *target, summary_only=True)
-        show_status(session, tenant, data_source_path, "BUILD")
-        session.print_paragraph(f"Someone leaves a syntax error in {base_file} on node {node_id}:")
-        with damage_file(session, node, base_file):
-            session.run_command("configdb-sync", "watch", summary_only=True, exit_code=ExitCode.PARTIAL)
-            show_status(session, tenant, data_source_path, "ERROR")
-        session.print_paragraph("They repair the file:")
-        session.run_command("configdb-sync", "sync", summary_only=True)
-        show_status(session, tenant, data_source_path, "ACTIVE")
+    session.print_heading("7. Follow the status of the tenant's data source")
+    show_status(session, tenant, data_source_path, "ACTIVE")
+    target = ("--new-key", "--node", node_id, "-r", Path(base_file).stem)
+    session.run_command("configdb-sync", "override", "set", f"contact={TENANT}", *target, summary_only=True)
+    show_status(session, tenant, data_source_path, "BUILD")
+    session.print_paragraph(f"Someone leaves a syntax error in {base_file} on node {node_id}:")
+    with damage_file(session, node, base_file):
+        session.run_command("configdb-sync", "watch", summary_only=True, exit_code=ExitCode.PARTIAL)
+        show_status(session, tenant, data_source_path, "ERROR")
+    session.print_paragraph("They repair the file:")
+    session.sync()
+    show_status(session, tenant, data_source_path, "ACTIVE")
 
 
 def run_demo(session: Session, source: Path) -> None:
@@ -342,7 +393,6 @@ def run_demo(session: Session, source: Path) -> None:
         facts_by_id, key=lambda candidate: not Node.from_facts(facts_by_id[candidate], ()).has_role("compute")
     )
     facts = facts_by_id[node_id]
-    key, value = choose_override(read_node(session, node_id), facts)
     session.print_paragraph(INTRODUCTION.format(source=source.relative_to(ROOT) if source == EXAMPLE else source))
     for other_id, other_facts in facts_by_id.items():
         if other_facts.environment != facts.environment:
@@ -350,40 +400,11 @@ def run_demo(session: Session, source: Path) -> None:
                 f"Node {other_id} is left out, because it is not in environment {facts.environment}."
             )
             shutil.rmtree(session.nodes / f"node-{other_id}")
-    original_files = read_files(session.nodes)
 
-    session.print_heading("1. Upload the nodes' settings")
-    environment = str(facts.environment)
-    session.run_command("configdb-sync", "sync", "--env", environment, "--from", NODES, summary_only=True)
-
-    session.print_heading(f"2. Override a key on node {node_id}, and write it to the node's files")
-    assignment = f"{key}={json.dumps(value)}"
-    new_key_flags = () if key in facts.scope else ("--new-key",)
-    session.run_command("configdb-sync", "override", "set", assignment, "--node", node_id, *new_key_flags)
-    session.run_command("configdb-sync", "sync", summary_only=True)
-    show_changed_lines(session, key, original_files)
-
-    session.print_heading("3. Keep the override through a deployment")
-    session.print_paragraph("Fuel rewrites the files without the override. The next sync writes it again:")
-    restore_files(session, original_files)
-    session.run_command("configdb-sync", "sync", summary_only=True)
-    session.run_command("configdb-sync", "lookup", key, "--node", node_id)
-
-    session.print_heading("4. Plan a rollout")
-    session.print_paragraph(
-        "The services still run with the old value. On a master, `deploy` redeploys the affected nodes in batches,"
-        " and checks after each batch that their services still run:"
-    )
-    session.run_command("configdb-sync", "deploy", "--dry-run")
-
-    session.print_heading("5. Remove the override")
-    session.run_command("configdb-sync", "override", "unset", key, "--node", node_id, summary_only=True)
-    session.run_command("configdb-sync", "sync", summary_only=True)
-    if changed_names := {name for name, _ in read_files(session.nodes).items() ^ original_files.items()}:
-        raise DemoError(f"these files differ from what Fuel wrote: {', '.join(sorted(changed_names))}")
-    session.print_paragraph("All files are byte for byte as Fuel wrote them.")
-
-    show_tenant(session, node_id, environment)
+    show_upload(session, str(facts.environment))
+    with session.serve_tenants() as (operator, public_url):
+        show_override(session, replace(operator, name="tool"), node_id, facts)
+        show_tenant(session, operator, public_url, node_id, str(facts.environment))
 
 
 def main() -> int:

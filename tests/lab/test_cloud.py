@@ -150,8 +150,6 @@ def test_tour_shows_a_sync_a_rollout_a_rollback_and_a_revert(host_etc: Path) -> 
         "...byte for byte...",
     )
     assert find_missing_line(expected_lines, output) is None, output
-    readme_commands = re.findall(r"(?m)^\$ configdb-sync .*", (ROOT / "README.md").read_text(encoding="utf-8"))
-    assert all(command in output for command in readme_commands[:2])
     assert not lab.directory.exists()
 
 

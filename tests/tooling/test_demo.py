@@ -20,10 +20,13 @@ import demo
 import pytest
 from rich.console import Console
 
-from tests.support import documents, fixtures
+from tests.support import fixtures, processes
 from tests.support.command_line import CommandLine
+from tests.support.manifests import write_files
+from tests.support.service import run_tenant_endpoint
 
 ROOT = Path(__file__).resolve().parents[2]
+README = (ROOT / "README.md").read_text(encoding="utf-8")
 TIMEOUT_SECONDS = 600
 MAX_LINES = 100
 
@@ -104,8 +107,7 @@ def assert_demo_is_accurate(cli: CommandLine, source: Path, temp_dir: Path, *opt
     assert find_lines(r"status: (\w+).*") == ["ACTIVE", "BUILD", "ERROR", "ACTIVE"]
     assert find_lines(r"status: ERROR; .*file \w+\.yaml: line .*")
     assert find_lines(r"{.*} and \d+ more keys")
-    (assignment,) = find_lines(r"\$ configdb-sync override set (\S+) --node .*")
-    key, value = assignment.split("=")
+    ((key, value),) = find_lines(r'tool> PUT .*\n +{"overrides": \[{"key": "(\w+)", "value": (\w+), .*\nstate: pending')
     assert find_lines(rf"nodes/node-.*\.yaml\n(?:  - {key}: .*\n)?  \+ {key}: ['\"]?{value}['\"]?")
     assert find_lines(rf'\$ configdb-sync lookup {key} .*\n"?{value}"?')
     assert find_lines(r"  1\. redeploy nodes? .*")
@@ -173,13 +175,47 @@ def test_demo_chooses_a_node_and_a_key_from_the_tree(cli: CommandLine, tmp_path:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")
     output = assert_demo_is_accurate(cli, tmp_path / "cloud", tmp_path / "scratch")
-    assert f"override set {assignment} --node 5" in output
+    key, value = assignment.split("=")
+    assert f'"key": "{key}", "value": {value}, "node": "5"' in output
     assert "CANARY" not in output
     assert "may be read by" not in output
 
 
 @pytest.mark.slow
-def test_demo_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
+@pytest.mark.parametrize("target", ["common", "override/common"])
+def test_demo_works_on_ordinary_puppet_data(cli: CommandLine, tmp_path: Path, target: str) -> None:
+    """F11: the hierarchy lacks ``astute``. The override goes into an existing file, or else into a new one."""
+    files = {
+        "etc/hiera.yaml": f":backends: [yaml]\n:yaml:\n  :datadir: /etc/hiera\n:hierarchy: [roles/web, {target}]\n",
+        "etc/hiera/astute.yaml": IDS,
+        "etc/hiera/common.yaml": "ntp_server: pool.ntp.org\n",
+        "etc/hiera/roles/web.yaml": "port: 80\n",
+    }
+    write_files(tmp_path / "cloud/node-5", files)
+    output = assert_demo_is_accurate(cli, tmp_path / "cloud", tmp_path / "scratch")
+    assert "1 node, 2 documents uploaded" in output
+    assert "note: not a data source, ignored: roles/web.yaml" in output
+    assert f"node-5/etc/hiera/{target}.yaml\n  + demo_flag: true" in output
+
+
+def remove_variable_parts(text: str) -> str:
+    """Remove the durations and the lines that decorate the headings."""
+    return re.sub(r"(?m) in [\d.]+ s$| [─-]+$", "", text)
+
+
+def assert_readme_example_works(copy: Path) -> None:
+    """Run the README's Python example in the demo's directory, and compare its output with its comments."""
+    (example,) = re.findall(r"(?ms)^```python\n(.*?)^```", README)
+    environ = processes.build_environ(copy / "state")
+    with run_tenant_endpoint("admin", environ) as url:
+        command = [sys.executable, "-c", example.replace("http://127.0.0.1:8083", url)]
+        process = subprocess.run(command, cwd=copy, env=environ, capture_output=True, text=True, check=False)
+    assert process.returncode == 0, process.stderr
+    assert process.stdout.splitlines() == re.findall(r"(?m)^print\(.*\)  # (.*)", example)
+
+
+@pytest.mark.slow
+def test_demo_matches_the_readme_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     """F11: the demo needs no other program, bypasses a proxy, and prints no token."""
     proxy = {"http_proxy": "http://127.0.0.1:9", "no_proxy": "", "NO_PROXY": ""}
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **proxy)
@@ -190,9 +226,9 @@ def test_demo_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     assert process.stdout.count("\n") <= MAX_LINES
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
-    assert "`script/lab`" in process.stdout.splitlines()[-2]
-    (readme_command,) = documents.parse_commands((ROOT / "README.md").read_text(encoding="utf-8"))
-    assert documents.find_missing_line(readme_command.output, process.stdout) is None
+    assert re.search(r"(?s)\nNext, follow docs/tutorial\.md .*`script/lab`", process.stdout)
+    (excerpt,) = re.findall(r"(?ms)^\$ script/demo\n(.*?)^```", README)
+    assert f"\n\n{remove_variable_parts(excerpt)}\n" in remove_variable_parts(process.stdout)
     setup_commands = re.findall(r"^  ((?:cd|export) .*)$", process.stdout, flags=re.MULTILINE)
     script = "\n".join([*setup_commands, "configdb-sync plan --env 1 --from nodes", "configdb-sync tenant token blue"])
     plan = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
@@ -200,6 +236,7 @@ def test_demo_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     assert "0 documents to upload, 0 files to write" in plan.stdout
     for token in (plan.stdout.splitlines()[-1], (copy / "state/tenants.token").read_text().strip()):
         assert token not in process.stdout + process.stderr
+    assert_readme_example_works(copy)
 
 
 @pytest.mark.slow
@@ -228,9 +265,9 @@ def test_unexpected_answer_of_the_service_stops_the_demo(tmp_path: Path) -> None
     session = demo.Session(tmp_path, Console(), None)
     with session.serve_tenants() as (operator, _):
         with pytest.raises(demo.DemoError, match="201 instead of 200"):
-            session.send_request(operator, "PUT", "blue")
+            session.send_request(operator, "PUT", "/v1.0/blue")
         with pytest.raises(demo.DemoError, match="instead of ERROR"):
-            demo.show_status(session, operator, "blue", "ERROR")
+            demo.show_status(session, operator, "/v1.0/blue", "ERROR")
 
 
 @pytest.mark.slow
