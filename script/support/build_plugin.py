@@ -97,7 +97,10 @@ def run_fpb(action: str, directory: Path, **environ: str) -> None:
 
 
 def build(output_dir: Path) -> Path:
-    """Write the checked RPM and its checksum to ``output_dir``, and return the RPM's path. Raises ``PackageError``."""
+    """Write the checked RPM, its checksum and its bill of materials to ``output_dir``, and return the RPM's path.
+
+    Raises ``PackageError``.
+    """
     missing_programs = [program for program in PROGRAMS if shutil.which(program) is None]
     if missing_programs:
         raise PackageError(f"cannot find {', '.join(missing_programs)}; install rpm and dpkg-dev")
@@ -115,6 +118,7 @@ def build(output_dir: Path) -> Path:
             raise PackageError("\n".join(["the RPM is invalid:", *problems]))
         output_dir.mkdir(parents=True, exist_ok=True)
         rpm = Path(shutil.copy2(rpm_files[0], output_dir))
+        shutil.copy2(directory / "bom.cdx.json", f"{rpm}.cdx.json")
     # The format of sha256sum, without a directory, so that `sha256sum -c` works wherever both files are copied.
     Path(f"{rpm}.sha256").write_text(f"{hashlib.sha256(rpm.read_bytes()).hexdigest()}  {rpm.name}\n", encoding="ascii")
     return rpm

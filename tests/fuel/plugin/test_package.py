@@ -307,3 +307,7 @@ def test_removal_keeps_state_and_settings(rpm: Path, bytecode: SharedBytecode, t
 def test_checksum_is_written_beside_the_rpm(rpm: Path) -> None:
     output = subprocess.check_output(["sha256sum", rpm.name], cwd=rpm.parent, text=True)
     assert Path(f"{rpm}.sha256").read_text() == output
+
+
+def test_packaged_bill_of_materials_is_written_beside_the_rpm(rpm: Path, jail_with_plugin: Jail) -> None:
+    assert Path(f"{rpm}.cdx.json").read_bytes() == (jail_with_plugin.root / DIRECTORY / "bom.cdx.json").read_bytes()
