@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import shlex
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -160,3 +162,19 @@ def test_guide_has_nailgun_reload_the_tasks_after_a_change_of_version(option: st
     """With these options, the client sends only ``metadata.yaml``, so Nailgun keeps the other version's tasks."""
     options = re.findall(r"fuel plugins (--\w+)", (ROOT / "docs/how-to/install.md").read_text(encoding="utf-8"))
     assert options[options.index(option) + 1] == "--sync"
+
+
+def test_guide_enables_only_this_plugin_in_the_fuel_clients_file(tmp_path: Path) -> None:
+    """F3: the clients of Fuel 9.2 and 11 write this layout, with sorted keys and a list of versions."""
+    guide = (ROOT / "docs/how-to/install.md").read_text(encoding="utf-8")
+    (command,) = re.findall(r"(?m)^\$ (sed .*)", guide)
+
+    def build_settings(is_enabled: bool) -> dict[str, Any]:
+        metadata = {"chosen_id": 1, "class": "plugin", "enabled": is_enabled, "versions": [ATTRIBUTES]}
+        other_groups = {name: {"metadata": {"enabled": False}} for name in ("cgroups", "lma_collector")}
+        return {"editable": {METADATA["name"]: {"metadata": metadata}, **other_groups}}
+
+    path = tmp_path / "settings_1.yaml"
+    path.write_text(yaml.safe_dump(build_settings(is_enabled=False)), encoding="utf-8")
+    subprocess.run(shlex.split(command), cwd=tmp_path, check=True)
+    assert yaml.safe_load(path.read_bytes()) == build_settings(is_enabled=True)
