@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import io
+import json
 import os
 import re
 import shutil
@@ -107,7 +108,9 @@ def assert_demo_is_accurate(cli: CommandLine, source: Path, temp_dir: Path, *opt
     assert find_lines(r"status: (\w+).*") == ["ACTIVE", "BUILD", "ERROR", "ACTIVE"]
     assert find_lines(r"status: ERROR; .*file \w+\.yaml: line .*")
     assert find_lines(r"{.*} and \d+ more keys")
-    ((key, value),) = find_lines(r'tool> PUT .*\n +{"overrides": \[{"key": "(\w+)", "value": (\w+), .*\nstate: pending')
+    (body,) = find_lines(r"tool> PUT .*\n +(.*)\nstate: pending")
+    (rule,) = json.loads(body)["overrides"]
+    key, value = rule["key"], json.dumps(rule["value"])
     assert find_lines(rf"nodes/node-.*\.yaml\n(?:  - {key}: .*\n)?  \+ {key}: ['\"]?{value}['\"]?")
     assert find_lines(rf'\$ configdb-sync lookup {key} .*\n"?{value}"?')
     assert find_lines(r"  1\. redeploy nodes? .*")
