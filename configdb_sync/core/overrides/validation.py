@@ -27,6 +27,7 @@ from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides import service_options
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import (
+    NO_SOURCE_REASON,
     apply_rules,
     find_conflicts,
     get_block_value,
@@ -334,9 +335,11 @@ def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Ru
         if replaced_value is not ABSENT:
             replaced_values.append(replaced_value)
     if failure_reasons and all(failure_reasons):
+        hint = "check the key with `configdb-sync find KEY`; a list can only be replaced entirely"
+        if failure_reasons[0] == NO_SOURCE_REASON:
+            hint = "sync one of the hierarchy's files with `--data-sources PATH`, without .yaml"
         raise InvalidRuleError(
-            f"{format_key(rule.key)} cannot be overridden because of {failure_reasons[0]}",
-            hint="check the key with `configdb-sync find KEY`; a list can only be replaced entirely",
+            f"{format_key(rule.key)} cannot be overridden because of {failure_reasons[0]}", hint=hint
         )
     return replaced_values
 

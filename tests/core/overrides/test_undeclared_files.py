@@ -68,7 +68,11 @@ def test_key_that_no_data_source_can_take_is_rejected(empty_cloud: Cloud, assign
     assert cloud.cli("sync", "--from", cloud.root).code == 0
     result = cloud.cli("override", "set", assignment, "--all", "--new-key")
     assert result.code != 0
-    assert "lists no file in the data_sources setting" in " ".join(result.err.split())
+    assert "--data-sources" in result.err
+
+    assert cloud.cli("sync", "--data-sources", "site").code == 0
+    assert cloud.cli("override", "set", "fresh=1", "--all", "--new-key", "--sync").code == 0
+    assert cloud.read(1, "site")["fresh"] == 1
 
 
 def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
