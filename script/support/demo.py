@@ -27,6 +27,7 @@ from rich.text import Text
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.core.inventory.nodes import Node
@@ -41,7 +42,6 @@ NODES = "nodes"
 WIDTH = 96
 TENANT = "blue"
 HTTP_TIMEOUT_SECONDS = 120
-IGNORED_FILES_NOTE = "not a data source, ignored: "
 
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
@@ -102,8 +102,8 @@ class Session:
     def print_output(self, text: str) -> None:
         self._console.out(text)
 
-    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0) -> str:
-        """Print a command and its output, and return the output. With ``summary_only``, print only the first line.
+    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0) -> None:
+        """Print a command and its output. With ``summary_only``, print only the first line.
 
         Raises ``DemoError`` unless the command exits with ``exit_code``.
         """
@@ -116,20 +116,23 @@ class Session:
         self.print_output(output.partition("\n")[0] if summary_only and is_expected else output)
         if not is_expected:
             raise DemoError(f"the command ended with exit code {process.returncode} instead of {exit_code}")
-        return output
 
-    def sync(self, *options: str) -> str:
-        """Sync the nodes, print the summary, and return the complete output. Raises ``DemoError``."""
-        return self.run_command("configdb-sync", "sync", "--from", NODES, *options, summary_only=True)
+    def sync(self, *options: str) -> None:
+        """Sync the nodes, and print the summary. Raises ``DemoError``."""
+        self.run_command("configdb-sync", "sync", "--from", NODES, *options, summary_only=True)
+
+    def capture_output(self, *arguments: str) -> str:
+        """Return a command's output without printing anything. Raises ``DemoError`` if the command fails."""
+        process = subprocess.run(arguments, env=self.environ, check=False, capture_output=True, text=True)
+        if process.returncode:
+            raise DemoError(f"the command failed: {process.stderr.strip()}")
+        return process.stdout.strip()
 
     def fetch_tenant_token(self) -> str:
         """Return the tenant's token. Print the command but not the token. Raises ``DemoError``."""
         arguments = ("configdb-sync", "tenant", "token", TENANT)
         self.print_command(f"token=$({shlex.join(arguments)})")
-        process = subprocess.run(arguments, env=self.environ, check=False, capture_output=True, text=True)
-        if process.returncode:
-            raise DemoError(f"the command failed: {process.stderr.strip()}")
-        return process.stdout.strip()
+        return self.capture_output(*arguments)
 
     @contextmanager
     def serve_tenants(self) -> Iterator[tuple[ApiUser, str]]:
@@ -177,7 +180,8 @@ class Session:
                 method, caller.url + path, json=body, allow_redirects=False, timeout=HTTP_TIMEOUT_SECONDS
             )
         if response.status_code != expected:
-            raise DemoError(f"the service answered {response.status_code} instead of {expected}: {response.text:.300}")
+            reason = response.reason if response.ok else response.json()["error"]["message"]
+            raise DemoError(f"the service answered {response.status_code} instead of {expected}: {reason}")
         if expected != HTTPStatus.OK:
             location = response.headers.get("Location")
             self.print_output(f"{response.status_code} {response.reason}{f': {location}' if location else ''}")
@@ -305,14 +309,19 @@ def show_status(session: Session, tenant: ApiUser, path: str, expected: str) -> 
         raise DemoError(f"the status of {path} is {status} instead of {expected}")
 
 
-def show_upload(session: Session, environment: str) -> None:
-    """Run the first sync, and show its note about files that it ignores. Raises ``DemoError``."""
+def show_upload(session: Session, environment: str, data_sources: str | None) -> None:
+    """Run the first sync, and name the files that it ignores. Raises ``DemoError``."""
     session.print_heading("1. Upload the nodes' settings, and start the API")
     # Fuel has no common.yaml, but most other Hiera trees keep their settings there.
-    has_common_file = any(session.nodes.glob("node-*/etc/hiera/common.yaml"))
-    output = session.sync("--env", environment, *(("--data-sources", "common") if has_common_file else ()))
-    if note := next((line for line in output.splitlines() if IGNORED_FILES_NOTE in line), None):
-        session.print_paragraph(note)
+    if data_sources is None and any(session.nodes.glob("node-*/etc/hiera/common.yaml")):
+        data_sources = "common"
+    session.sync("--env", environment, *(("--data-sources", data_sources) if data_sources else ()))
+    plan = json.loads(session.capture_output("configdb-sync", "plan", "--format", "json"))
+    if ignored_files := {path for node in plan["nodes"] for path in node["undeclared_files"]}:
+        session.print_paragraph(
+            f"These files were not uploaded, because they are not data sources: {format_names(sorted(ignored_files))}."
+            " To upload a file, pass its path without .yaml to `script/demo --data-sources`."
+        )
 
 
 def show_override(session: Session, tool: ApiUser, node_id: str, facts: NodeFacts) -> None:
@@ -383,7 +392,7 @@ def show_tenant(session: Session, operator: ApiUser, public_url: str, node_id: s
     show_status(session, tenant, data_source_path, "ACTIVE")
 
 
-def run_demo(session: Session, source: Path) -> None:
+def run_demo(session: Session, source: Path, data_sources: str | None) -> None:
     """Copy the nodes in ``source``, then run and narrate the steps of the demo. Raises ``DemoError``."""
     facts_by_id = {
         node_id: read_node_facts(read_node(session, node_id)) for node_id in copy_nodes(source, session.nodes)
@@ -401,7 +410,7 @@ def run_demo(session: Session, source: Path) -> None:
             )
             shutil.rmtree(session.nodes / f"node-{other_id}")
 
-    show_upload(session, str(facts.environment))
+    show_upload(session, str(facts.environment), data_sources)
     with session.serve_tenants() as (operator, public_url):
         show_override(session, replace(operator, name="tool"), node_id, facts)
         show_tenant(session, operator, public_url, node_id, str(facts.environment))
@@ -413,6 +422,7 @@ def main() -> int:
         "directory", nargs="?", type=Path, default=EXAMPLE, help="node trees: DIRECTORY/node-<id>/etc/hiera/..."
     )
     parser.add_argument("--keep", action="store_true", help="keep the copy, so that you can try more commands")
+    parser.add_argument("--data-sources", metavar="LIST", help="more files to upload, such as common,roles/web")
     parser.add_argument("--manifests", type=Path, metavar="DIR", help="your Puppet modules, to find a key's readers")
     arguments = parser.parse_args()
     source = arguments.directory.resolve()
@@ -426,7 +436,7 @@ def main() -> int:
     temporary_dir = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
     try:
         session = Session(temporary_dir, console, manifests and manifests.resolve())
-        run_demo(session, source)
+        run_demo(session, source, arguments.data_sources)
         console.print()
         if arguments.keep:
             session.print_paragraph("The copy was kept. To continue with it, run:")

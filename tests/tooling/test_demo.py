@@ -30,6 +30,7 @@ ROOT = Path(__file__).resolve().parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 TIMEOUT_SECONDS = 600
 MAX_LINES = 100
+UNREACHABLE_PROXY = {"http_proxy": "http://127.0.0.1:9", "no_proxy": "", "NO_PROXY": ""}
 
 
 def run_demo(*arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -146,6 +147,7 @@ def test_demo_resolves_absolute_links(cli: CommandLine, tmp_path: Path) -> None:
 
 
 IDS = "uid: 5\ndeployment_id: 2\n"
+HIERA_YAML = ":backends: [yaml]\n:yaml:\n  :datadir: /etc/hiera\n:hierarchy: [{}]\n"
 TREES = {
     "smallest": ({"5/astute": IDS}, "demo_flag=true"),
     "copy-of-a-secret": ({"5/astute": IDS + "login: CANARY\ndb: {password: CANARY}\n"}, "demo_flag=true"),
@@ -189,16 +191,29 @@ def test_demo_chooses_a_node_and_a_key_from_the_tree(cli: CommandLine, tmp_path:
 def test_demo_works_on_ordinary_puppet_data(cli: CommandLine, tmp_path: Path, target: str) -> None:
     """F11: the hierarchy lacks ``astute``. The override goes into an existing file, or else into a new one."""
     files = {
-        "etc/hiera.yaml": f":backends: [yaml]\n:yaml:\n  :datadir: /etc/hiera\n:hierarchy: [roles/web, {target}]\n",
+        "etc/hiera.yaml": HIERA_YAML.format(f"roles/web, {target}"),
         "etc/hiera/astute.yaml": IDS,
         "etc/hiera/common.yaml": "ntp_server: pool.ntp.org\n",
         "etc/hiera/roles/web.yaml": "port: 80\n",
     }
     write_files(tmp_path / "cloud/node-5", files)
+    other_files = {"etc/hiera/astute.yaml": "uid: 6\ndeployment_id: 2\n", "etc/hiera/db.yaml": "port: 5432\n"}
+    write_files(tmp_path / "cloud/node-6", other_files)
     output = assert_demo_is_accurate(cli, tmp_path / "cloud", tmp_path / "scratch")
-    assert "1 node, 2 documents uploaded" in output
-    assert "note: not a data source, ignored: roles/web.yaml" in output
+    assert "2 nodes, 3 documents uploaded" in output
+    assert "not uploaded, because they are not data sources: db.yaml, roles/web.yaml." in " ".join(output.split())
     assert f"node-5/etc/hiera/{target}.yaml\n  + demo_flag: true" in output
+
+
+@pytest.mark.slow
+def test_demo_says_how_to_upload_a_hierarchy_without_data_sources(cli: CommandLine, tmp_path: Path) -> None:
+    """F11: the advice can be followed."""
+    files = {"hiera.yaml": HIERA_YAML.format("global"), "hiera/astute.yaml": IDS, "hiera/global.yaml": "port: 80\n"}
+    write_files(tmp_path / "cloud/node-5/etc", files)
+    result = run_demo_in_process(cli, tmp_path, tmp_path / "cloud")
+    assert result.returncode == 1
+    assert re.search(r"\ndemo: [^{]*--data-sources", result.stdout)
+    assert_demo_is_accurate(cli, tmp_path / "cloud", tmp_path / "scratch", "--data-sources", "global")
 
 
 def remove_variable_parts(text: str) -> str:
@@ -209,7 +224,7 @@ def remove_variable_parts(text: str) -> str:
 def assert_readme_example_works(copy: Path) -> None:
     """Run the README's Python example in the demo's directory, and compare its output with its comments."""
     (example,) = re.findall(r"(?ms)^```python\n(.*?)^```", README)
-    environ = processes.build_environ(copy / "state")
+    environ = processes.build_environ(copy / "state") | UNREACHABLE_PROXY
     with run_tenant_endpoint("admin", environ) as url:
         command = [sys.executable, "-c", example.replace("http://127.0.0.1:8083", url)]
         process = subprocess.run(command, cwd=copy, env=environ, capture_output=True, text=True, check=False)
@@ -220,8 +235,7 @@ def assert_readme_example_works(copy: Path) -> None:
 @pytest.mark.slow
 def test_demo_matches_the_readme_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     """F11: the demo needs no other program, bypasses a proxy, and prints no token."""
-    proxy = {"http_proxy": "http://127.0.0.1:9", "no_proxy": "", "NO_PROXY": ""}
-    process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **proxy)
+    process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **UNREACHABLE_PROXY)
     assert (process.returncode, process.stderr) == (0, ""), process.stdout + process.stderr
     assert list_demo_processes(tmp_path) == []
     assert "may be read by globals, logging, top-role-compute" in process.stdout
