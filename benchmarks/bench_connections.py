@@ -1,4 +1,4 @@
-"""The memory of a worker, and the valid requests that fail, while hostile clients hold its connections (R4)."""
+"""The memory of a worker, and the valid requests that fail, while hostile clients hold its connections."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A sync after Fuel has added a node, with a rule in a small block or in the largest one (U13, U45).
+"""A sync after Fuel has added a node, with a rule in a small block or in the largest one.
 
 The node directories have the files of a cloud of 1000 nodes, in which ``network_metadata`` is the largest block. The
 baseline is the first sync of the same directories, without rules. All times are CPU times, and include the embedded

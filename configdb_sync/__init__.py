@@ -1,10 +1,6 @@
 """ConfigDB plugin for OpenStack Fuel: keeps the nodes' settings and ConfigDB in sync.
 
 Start reading at ``core.sync.run.sync_node``, which performs the deployment task, or at ``api.Workspace``.
-
-Codes such as U34 in docstrings and tests are the IDs of requirements, which ``docs/design/requirements.md`` lists. The
-letter gives the subject: U for syncs, overrides and rollouts, T for tenants, S for status, R for robustness, and F for
-the Fuel plugin. Codes such as RUN-05 are failure modes, which the same page lists.
 """
 
 from typing import TYPE_CHECKING

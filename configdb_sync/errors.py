@@ -32,7 +32,7 @@ The ``connect`` phase is omitted, because its messages already start with "canno
 """
 
 FULL_DISK_HINT = "free up space on the full disk, and try again"
-"""The hint that marks an error as caused by a full disk, also in the message of an HTTP response (R9)."""
+"""The hint that marks an error as caused by a full disk, also in the message of an HTTP response."""
 _SQLITE_FULL_DISK_ERRORS = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
 """The SQLite errors that indicate a full disk.
 
@@ -71,7 +71,7 @@ class ConfigDBSyncError(Exception):
     """Base class of all errors that configdb-sync raises.
 
     If the error is caused by a full disk, its hint is replaced with the advice to free disk space. A full disk can make
-    almost any step fail, and the step's usual hint would be misleading (R8).
+    almost any step fail, and the step's usual hint would be misleading.
 
     Attributes:
         message: A description of the problem. It never contains a secret.
@@ -118,7 +118,7 @@ class ConfigDBSyncError(Exception):
     def detach(self) -> Self:
         """Return a copy of the error without its traceback and cause.
 
-        Use this copy whenever you store an error or raise a stored error again (U13). A traceback keeps the local
+        Use this copy whenever you store an error or raise a stored error again. A traceback keeps the local
         variables of all its frames in memory, which can include a node's files and their parsed values.
         """
         return dataclasses.replace(self)
@@ -146,7 +146,7 @@ class ConfigDBSyncError(Exception):
 
 @dataclass(eq=False)
 class SettingsError(ConfigDBSyncError):
-    """An argument, environment variable or setting is missing, invalid or in conflict with another (U3).
+    """An argument, environment variable or setting is missing, invalid or in conflict with another.
 
     This error always has a ``hint``.
     """
@@ -163,25 +163,25 @@ class StateError(ConfigDBSyncError):
 
 @dataclass(eq=False)
 class NewerFormatError(StateError):
-    """Stored data was written by a newer version of configdb-sync. It was neither used nor changed (R8)."""
+    """Stored data was written by a newer version of configdb-sync. It was neither used nor changed."""
 
     hint: str = "upgrade configdb-sync on this machine"
 
 
 class DamagedStateError(StateError):
-    """Data in the state directory or state database is corrupt or missing. Retrying does not help (R8)."""
+    """Data in the state directory or state database is corrupt or missing. Retrying does not help."""
 
 
 class EnvironmentMismatchError(ConfigDBSyncError):
     """The requested environment cannot be used with these nodes or servers.
 
-    For example, a node's files specify another environment ID (U4), or the environment in ConfigDB has unexpected
-    hierarchy levels (U6).
+    For example, a node's files specify another environment ID, or the environment in ConfigDB has unexpected
+    hierarchy levels.
     """
 
 
 class NodeError(ConfigDBSyncError):
-    """A node cannot be processed (U4, U7).
+    """A node cannot be processed.
 
     For example, the node is unreachable, its base Hiera file is missing, or its files and Nailgun disagree about its
     ID.
@@ -189,15 +189,15 @@ class NodeError(ConfigDBSyncError):
 
 
 class NotDeployedError(NodeError):
-    """A node has no Hiera configuration, because Fuel has not deployed it yet (F6)."""
+    """A node has no Hiera configuration, because Fuel has not deployed it yet."""
 
 
 class DocumentError(ConfigDBSyncError):
-    """A document is unreadable, is not a mapping, or cannot be converted without loss (U11, U19)."""
+    """A document is unreadable, is not a mapping, or cannot be converted without loss."""
 
 
 class AmbiguousError(ConfigDBSyncError):
-    """A sync cannot tell whether a value in a file came from Fuel, an override or a manual edit (U18).
+    """A sync cannot tell whether a value in a file came from Fuel, an override or a manual edit.
 
     This can happen if the file's sync record is lost, for example. The value is left in the file, and the hint tells
     the user how to keep or replace it.
@@ -213,7 +213,7 @@ class FileChangedError(NodeFileError):
 
 
 class UnsafeError(ConfigDBSyncError):
-    """An operation was refused because it could damage the cloud (F5, RUN-01, U39).
+    """An operation was refused because it could damage the cloud.
 
     For example, a sync would remove too many keys without approval, or a rollout would restart a member of a degraded
     cluster. The hint names the approval or the argument that allows the operation, if there is one.
@@ -221,7 +221,7 @@ class UnsafeError(ConfigDBSyncError):
 
 
 class DecisionRequiredError(ConfigDBSyncError):
-    """A node's file differs from ConfigDB, and the user must decide how to resolve the difference (F8).
+    """A node's file differs from ConfigDB, and the user must decide how to resolve the difference.
 
     The file still contains every active override, so the node is not treated as failed, and a deployment or rollout
     continues. A finding shows the command that resolves the difference.
@@ -229,7 +229,7 @@ class DecisionRequiredError(ConfigDBSyncError):
 
 
 class UnknownOriginError(DecisionRequiredError, AmbiguousError):
-    """An override was removed or has expired, but its value was left in the file (U36).
+    """An override was removed or has expired, but its value was left in the file.
 
     Fuel may have set the same value in the meantime. Restoring the earlier value would then undo Fuel's change, so the
     user must decide which value to keep.
@@ -241,7 +241,7 @@ class UndeclaredFileError(UnknownOriginError):
 
 
 class WithheldUploadError(DecisionRequiredError, UnsafeError):
-    """A generated file was not uploaded, because too many of its keys have disappeared (RUN-01).
+    """A generated file was not uploaded, because too many of its keys have disappeared.
 
     ConfigDB keeps the previous version until the change is approved.
     """
@@ -260,11 +260,11 @@ class PlanChangedError(ConfigDBSyncError):
 
 
 class BusError(ConfigDBSyncError):
-    """The message bus is unreachable, rejected the credentials or a request, or dropped the connection (U8)."""
+    """The message bus is unreachable, rejected the credentials or a request, or dropped the connection."""
 
 
 class NailgunError(ConfigDBSyncError):
-    """A request to Nailgun failed (U4, U21)."""
+    """A request to Nailgun failed."""
 
 
 class ConfigDBError(ConfigDBSyncError):
@@ -285,7 +285,7 @@ class UnexpectedResponseError(ConfigDBError):
 
 @dataclass(eq=False)
 class StaleResponseError(UnexpectedResponseError):
-    """Two responses about the same data contradict each other, so one of them may be outdated (R8).
+    """Two responses about the same data contradict each other, so one of them may be outdated.
 
     For example, a document does not match the digest that ConfigDB reported for it. Outdated data could cause the wrong
     things to be deleted, so nothing was deleted.

@@ -1,4 +1,4 @@
-# Runs one of the plugin's stages on the master (F10).
+# Runs one of the plugin's stages on the master.
 #
 # The stages are Puppet tasks because shell tasks are unsafe here. Astute writes a shell task to a script whose name
 # depends only on the task, so a concurrent deployment of another environment could overwrite the script before it runs.

@@ -101,7 +101,7 @@ def restore_log_levels() -> Iterator[None]:
 
 @pytest.fixture(autouse=True)
 def internal_errors() -> Iterator[list[str]]:
-    """Fail any test in which an optional step has an unexpected exception, unless the test clears this list (U44).
+    """Fail any test in which an optional step has an unexpected exception, unless the test clears this list.
 
     Raising the exception is not enough, because the failure policy lets some stages pass after any error.
     """

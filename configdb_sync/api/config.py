@@ -1,4 +1,4 @@
-"""``Environment.config``: read and write raw ConfigDB documents (U16, U25)."""
+"""``Environment.config``: read and write raw ConfigDB documents."""
 
 from __future__ import annotations
 

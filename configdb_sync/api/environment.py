@@ -86,7 +86,7 @@ class Environment:
         runs.check_source(self.session, self._get_source_or_last_used(), options)
 
     def check_tenant(self) -> None:
-        """Check that the ``tenant`` passed to ``Workspace`` owns this environment (F11).
+        """Check that the ``tenant`` passed to ``Workspace`` owns this environment.
 
         A new environment passes the check, because it has no owner yet.
 
@@ -131,7 +131,7 @@ class Environment:
         node_changes: Literal["upload", "keep", "undo"] = "upload",
         listener: ProgressListener | None = None,
     ) -> Plan:
-        """Return the changes that ``sync`` would make, without changing anything (U20).
+        """Return the changes that ``sync`` would make, without changing anything.
 
         Problems on individual nodes are reported in the plan instead of being raised.
 
@@ -139,7 +139,7 @@ class Environment:
             node, role: Limit the plan to these nodes or roles. By default, all nodes are included.
             accept: The side whose value is used when a node's file differs from ConfigDB and the sync cannot determine
                 which value is correct: ``"node"`` or ``"configdb"``.
-            node_changes: How to handle changes that were made to the files on a node (U36). ``"upload"`` uploads them
+            node_changes: How to handle changes that were made to the files on a node. ``"upload"`` uploads them
                 to ConfigDB. ``"keep"`` leaves them in the files without uploading them. ``"undo"`` reverts them in the
                 files, even if they were already uploaded. Values that were uploaded during a Fuel deployment are not
                 reverted.
@@ -172,7 +172,7 @@ class Environment:
         on_note: Callable[[str], None] | None = None,
         supervise: Callable[[SyncJob], AbstractContextManager[object]] = nullcontext,
     ) -> Report:
-        """Upload the nodes' settings, write the effective data to their files, and return a report (U14).
+        """Upload the nodes' settings, write the effective data to their files, and return a report.
 
         Once the sync has started to process nodes, failures are recorded in the returned report instead of being
         raised. Always check ``Report.exit_code``.
@@ -182,7 +182,7 @@ class Environment:
             within: Limit the sync to the nodes with these IDs. Unlike ``node``, this argument may include nodes that
                 are offline or no longer exist.
             digest: The digest of an earlier plan. The sync proceeds only if its changes match that plan exactly.
-            stage: Run as this stage of a Fuel deployment (F5). During a rollout, a stage syncs only the nodes in the
+            stage: Run as this stage of a Fuel deployment. During a rollout, a stage syncs only the nodes in the
                 current batch.
             run_id: A unique ID for this run. By default, a new ID is generated.
             on_note: Called with a message if nodes are skipped because they belong to another environment.
@@ -219,7 +219,7 @@ class Environment:
         return job.finish(report, source)
 
     def finish_new_nodes(self) -> list[str]:
-        """Check the nodes' services after a Fuel deployment, and return the IDs of the checked nodes (U38, U42).
+        """Check the nodes' services after a Fuel deployment, and return the IDs of the checked nodes.
 
         The plugin calls this method after the ``post`` stage. It does the following:
 
@@ -254,7 +254,7 @@ class Environment:
         noop: bool = False,
         **removed: Never,
     ) -> RolloutPlan:
-        """Return the plan that ``deploy`` would follow, without changing anything (U34).
+        """Return the plan that ``deploy`` would follow, without changing anything.
 
         The plan includes every node whose overrides have changed since its last deployment, even if the change is not
         synced yet. Removed and expired overrides count as changes. This method does not require Nailgun.
@@ -262,14 +262,14 @@ class Environment:
         Args:
             node, role: Limit the rollout to these nodes or roles. By default, all nodes are considered.
             redeploy: Run all Fuel tasks on every node in the rollout. By default, if only service options have changed
-                on a node, they are written directly to its configuration files and no tasks run (U38).
+                on a node, they are written directly to its configuration files and no tasks run.
             retry: Try again to deploy changes that failed earlier. By default, a failed change is held until you
-                correct the override (U39).
+                correct the override.
             batch: The number of nodes per batch, such as ``5`` or ``"20%"``. Two kinds of nodes are deployed first, and
                 this size does not apply to them: cluster members, such as controllers, and canary nodes, on which a
                 change is tested.
             together: The names of clusters, such as ``"controller"``, whose members should all be deployed
-                concurrently. By default, members are deployed one at a time (U37).
+                concurrently. By default, members are deployed one at a time.
             noop: Run Puppet in noop mode, so that nothing is changed or deployed.
 
         Raises:
@@ -306,20 +306,20 @@ class Environment:
         interruption: Interruption | None = None,
         **removed: Never,
     ) -> RolloutReport:
-        """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
+        """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches.
 
         Services may restart. The rollout stops if a task fails, or if a batch causes a previously passing health check
         to fail. If an interrupted rollout left an unfinished batch, that batch is finished first.
 
         If only service options have changed on a node, they are written directly, without running Fuel tasks. If that
-        node then fails, the options are rolled back (U38).
+        node then fails, the options are rolled back.
 
         Once the rollout has started its work, failures are recorded in the returned report instead of being raised.
         Always check ``RolloutReport.exit_code``. If an exception is raised, its notes describe any unfinished work.
 
         Args:
             node, role, redeploy, retry, batch, together, noop: See ``plan_rollout``.
-            check: A shell command to run after each batch. A nonzero exit code stops the rollout (U37).
+            check: A shell command to run after each batch. A nonzero exit code stops the rollout.
             health_timeout: How long to wait for the services to become stable, such as ``"10m"``. The default is 150
                 seconds.
             allow_stop: The services that the change is expected to stop, as names or glob patterns.
@@ -334,8 +334,7 @@ class Environment:
                 without confirmation.
             listener: An object that is notified of each sync, each batch, the progress of Fuel's transactions, and each
                 wait for services to become healthy.
-            interruption: Call this object's ``request`` method to stop the rollout without leaving an unfinished batch
-                (U39).
+            interruption: Call this object's ``request`` method to stop the rollout without leaving an unfinished batch.
 
         Raises:
             SettingsError: An argument is invalid, Nailgun is not configured, or the plugin is not enabled.
@@ -384,7 +383,7 @@ class Environment:
         show_secrets: bool = False,
         ask_nodes: bool = True,
     ) -> LookupResult:
-        """Return the value that Puppet reads for a key, according to the effective data in ConfigDB (U24).
+        """Return the value that Puppet reads for a key, according to the effective data in ConfigDB.
 
         Args:
             key: The key to look up. A numeric segment selects a list item.
@@ -392,7 +391,7 @@ class Environment:
                 same on all of them.
             merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is normally
                 ``first``. The ``configuration`` key is merged by default, because all Fuel tasks merge it.
-            explain: Also list the documents that contain the key, and the tasks that may read it (U33). If these tasks
+            explain: Also list the documents that contain the key, and the tasks that may read it. If these tasks
                 all use the same merge behavior, that behavior becomes the default for ``merge``.
             files: Read the nodes' files from this directory instead of using ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's hierarchy.
@@ -401,7 +400,7 @@ class Environment:
                 is never masked.
             ask_nodes: Query the nodes if the key is a service option that is not set in Hiera. The result is then the
                 value in the service's configuration file, or the service's default. With ``explain``, the result also
-                includes the option's type and help text (U38).
+                includes the option's type and help text.
 
         Raises:
             SettingsError: An argument is invalid, or the selected nodes have different values.
@@ -431,7 +430,7 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> SearchResult[KeyMatch]:
-        """Search the nodes' data for keys that match a pattern (U26).
+        """Search the nodes' data for keys that match a pattern.
 
         Args:
             pattern: A glob pattern that may match any part of a key's dotted path.
@@ -459,7 +458,7 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> SearchResult[StoredKey]:
-        """Like ``find``, but return the levels at which each key is stored as a value or as an override (U16)."""
+        """Like ``find``, but return the levels at which each key is stored as a value or as an override."""
         parsed_pattern = parse_pattern(pattern, value, exact=exact)
         with _open_nodes(self, node, role, show_secrets=show_secrets) as nodes:
             return nodes.find_stored(parsed_pattern)
@@ -473,7 +472,7 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> Comparison:
-        """Compare this environment's nodes with each other, or with the nodes of another environment (U26).
+        """Compare this environment's nodes with each other, or with the nodes of another environment.
 
         Args:
             other: The environment to compare with.

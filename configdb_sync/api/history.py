@@ -1,4 +1,4 @@
-"""``Environment.history`` and ``Workspace.history``: list sync runs and changes, and undo changes (U14, U17)."""
+"""``Environment.history`` and ``Workspace.history``: list sync runs and changes, and undo changes."""
 
 from __future__ import annotations
 

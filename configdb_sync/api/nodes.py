@@ -1,4 +1,4 @@
-"""``Environment.nodes``: list, inspect, replace and forget nodes (U32, U35)."""
+"""``Environment.nodes``: list, inspect, replace and forget nodes."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ class EnvironmentNodes:
         If a document cannot be deleted, the failure is reported in the result.
 
         If the environment itself was deleted in Fuel, forgetting all of its nodes also forgets the environment. The
-        ``status`` and ``watch`` commands then omit it (U29).
+        ``status`` and ``watch`` commands then omit it.
 
         Args:
             node: The nodes to forget. The default is every node that no longer exists.

@@ -1,4 +1,4 @@
-"""``Environment.overrides``: list and change override rules (U32, U35)."""
+"""``Environment.overrides``: list and change override rules."""
 
 from __future__ import annotations
 
@@ -94,10 +94,10 @@ class Overrides:
         change_type: bool = False,
         dry_run: bool = False,
     ) -> ChangeResult:
-        """Override several keys in one change (U25, U27).
+        """Override several keys in one change.
 
         Service options are validated on the nodes, if the nodes can be reached. The change is rejected if a service
-        would not accept a value (U38).
+        would not accept a value.
 
         Args:
             values: A mapping of keys to JSON values, or a sequence of ``(key, value)`` pairs. Use ``REMOVE`` to remove
@@ -109,7 +109,7 @@ class Overrides:
             data_source: Change only this data source. By default, the rule changes every data source that Puppet reads
                 the key from.
             new_key: Allow keys that do not exist on any of the selected nodes. This is not required for service options
-                under ``configuration``, or for top-level keys that a Puppet manifest reads (U33).
+                under ``configuration``, or for top-level keys that a Puppet manifest reads.
             new_node: Allow a node or role that has not been synced yet. Also allow setting a service option on nodes
                 that do not have the service.
             change_type: Allow a new value to have a different type than the current value. By default, the new value is
@@ -193,7 +193,7 @@ class Overrides:
     def clear(
         self, *, reason: str | None = None, confirmed: RawResult | None = None, dry_run: bool = False
     ) -> RawResult:
-        """Remove all rules and raw overrides, in one change that can be undone (U28).
+        """Remove all rules and raw overrides, in one change that can be undone.
 
         Args:
             reason: The reason to record in the history.
@@ -208,7 +208,7 @@ class Overrides:
             return clear_overrides(editor, reason=reason, confirmed=confirmed)
 
     def export(self, *, name: str | None = None, show_secrets: bool = False) -> ExportResult:
-        """Export all rules as the text of an overrides file (U28).
+        """Export all rules as the text of an overrides file.
 
         Raw overrides are not included.
 
@@ -237,12 +237,12 @@ class Overrides:
         change_type: bool = False,
         dry_run: bool = False,
     ) -> ApplyResult:
-        """Set the rules that an overrides file declares, and mark them as managed by that file (U28).
+        """Set the rules that an overrides file declares, and mark them as managed by that file.
 
         Args:
             file: The file's path, or the result of ``core.overrides.file.parse_file``.
             node, role, all_nodes: The nodes that the rules apply to, if the file is in Fuel's ``openstack-config``
-                format (U38).
+                format.
             prune: Remove the rules that the file manages but no longer declares.
             force: Let the file replace and manage existing rules that conflict with it. If the document that stores the
                 rules is damaged, replace that document too.
@@ -291,7 +291,7 @@ class Overrides:
             show_secrets: Do not mask secrets.
             include_removed: Also return overrides that were removed or have expired, as ``RemovedOverride`` objects.
                 They disappear from the list once their removal has been synced and deployed.
-            refresh: Update the states from Nailgun's task history first. If false, the stored states are used (U34).
+            refresh: Update the states from Nailgun's task history first. If false, the stored states are used.
                 The ``deployed`` state requires Nailgun, which shows whether Fuel has deployed the nodes.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")

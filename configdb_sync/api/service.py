@@ -1,6 +1,6 @@
 """The internal API that the tenant service and the status page use.
 
-Requests share one ConfigDB client. Each change is recorded with the HTTP caller as its author (U35).
+Requests share one ConfigDB client. Each change is recorded with the HTTP caller as its author.
 """
 
 from __future__ import annotations
@@ -134,7 +134,7 @@ class ServiceApi:
         return explanation
 
     def read_revisions(self, environment_id: int) -> dict[int, str]:
-        """Return a revision string for each data source of an environment, keyed by resource definition ID (T10).
+        """Return a revision string for each data source of an environment, keyed by resource definition ID.
 
         The revision changes when the data source's data changes.
         """
@@ -180,7 +180,7 @@ class ServiceApi:
         return masked_document
 
     def read_masked_effective(self, address: DocumentAddress) -> Document:
-        """Return a document's effective data as a tenant may see it, with all secrets masked (T17).
+        """Return a document's effective data as a tenant may see it, with all secrets masked.
 
         Every secret is replaced with the same placeholder. A value is also masked if it repeats a secret from another
         document in the environment, or this service's own password. Free text from other plugins counts as secret.
@@ -227,7 +227,7 @@ class ServiceApi:
         dry_run: bool,
         check: Callable[[Sequence[Rule]], None],
     ) -> ApplyResult:
-        """Make the rules that ``file`` manages equal to its entries, as ``override apply --prune`` does (U46).
+        """Make the rules that ``file`` manages equal to its entries, as ``override apply --prune`` does.
 
         Unlike the command, this method does not contact the nodes, and does not replace a damaged rules document. It
         also requires ``force`` to take over an equal rule, because its owner would lose it when the tool removes it.
@@ -253,7 +253,7 @@ class ServiceApi:
         return check_and_change(change, skip_inspection, cache_file, can_inspect=False, dry_run=dry_run)
 
     def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
-        """Return the rules of each tool or overrides file, by name. See ``group_by_manager`` (U46)."""
+        """Return the rules of each tool or overrides file, by name. See ``group_by_manager``."""
         with open_view(self.environment(environment_id).session, environment_id) as view:
             # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
             inventory = replace(view.inventory, missing_ids=())
@@ -275,7 +275,7 @@ class ServiceApi:
         marker: str | None,
         limit: int,
     ) -> NodeValuesPage:
-        """Return up to ``limit`` nodes after the node ID ``marker``, with the unmasked values of ``keys`` (U46).
+        """Return up to ``limit`` nodes after the node ID ``marker``, with the unmasked values of ``keys``.
 
         Raises ``UnknownNodeError`` if no node has one of the ``roles``. See ``look_up_values`` for the other arguments.
         """

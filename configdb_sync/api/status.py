@@ -1,4 +1,4 @@
-"""Read the status of environments without a running service (S1-S8, U14)."""
+"""Read the status of environments without a running service."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
 
 
 def decide_statuses(session: Session, history: StatusHistory, environment_id: int) -> Mapping[str, StatusUpdate]:
-    """Return the status and details of each data source by name, for the ``sync`` driver (S6, S8).
+    """Return the status and details of each data source by name, for the ``sync`` driver.
 
     Only the state database is used. Raises ``StateError`` if it is unavailable.
     """

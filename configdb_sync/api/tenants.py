@@ -1,4 +1,4 @@
-"""Manage tenants and the data sources that they own (T1-T15)."""
+"""Manage tenants and the data sources that they own."""
 
 from __future__ import annotations
 
@@ -264,7 +264,7 @@ class Tenants:
         """Return a tenant's token for the public endpoint of the tenant service.
 
         The tenant's users authenticate with this token, unless the endpoint uses Keystone. The tenant must exist. If
-        the tenant is purged and created again with the same ID, the token changes (T16).
+        the tenant is purged and created again with the same ID, the token changes.
         """
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
@@ -272,7 +272,7 @@ class Tenants:
         return derive_token(self._read_token_key(), tenant)
 
     def replace_token(self, tenant_id: str) -> str:
-        """Generate and return a new token for a tenant. The old token stops working immediately (T16)."""
+        """Generate and return a new token for a tenant. The old token stops working immediately."""
         validate_tenant_id(tenant_id)
         key = self._read_token_key()
         with self._open_registry() as registry:

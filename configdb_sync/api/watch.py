@@ -1,4 +1,4 @@
-"""Check environments for drift and other problems, once or at an interval (U29, U37, U38, U42)."""
+"""Check environments for drift and other problems, once or at an interval."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class Watcher:
         source: Where to read the nodes' files from, as in ``Workspace.environment``. For an environment that was never
             synced, the default is MCollective.
         apply: Sync the nodes whose files have pending changes or still contain expired overrides. Changes that were
-            made on a node are not uploaded (U36).
+            made on a node are not uploaded.
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
         create_listener: A function that creates the progress listener for each plan or sync.
         on_run_id: Called with the new run ID before each sync, and with the session's original run ID afterwards.

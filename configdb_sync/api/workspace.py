@@ -39,7 +39,7 @@ class Workspace:
         author: The name to record in the history. The default is the local user.
         clock: The clock to use. The default is the system clock.
         **settings: Other settings, with the same names as in the settings file. Like command-line options, they take
-            precedence over ``CONFIGDB_SYNC_*`` environment variables and the settings file (U3).
+            precedence over ``CONFIGDB_SYNC_*`` environment variables and the settings file.
 
     Raises:
         SettingsError: A setting is unknown or has an invalid value.
@@ -98,7 +98,7 @@ class Workspace:
     def environment(self, id: int | None = None, source: str | Path | None = None) -> Environment:  # noqa: A002
         """Return an ``Environment`` object. The environment does not have to exist in ConfigDB yet.
 
-        On a Fuel master, the environment's plugin settings are applied (U3).
+        On a Fuel master, the environment's plugin settings are applied.
 
         If you omit ``id``, the first of the following that applies is used:
 
@@ -129,7 +129,7 @@ class Workspace:
         return Environment(environment_id, session, source)
 
     def environments(self) -> list[Environment]:
-        """Return all environments that exist in ConfigDB or have been synced, ordered by ID (U35).
+        """Return all environments that exist in ConfigDB or have been synced, ordered by ID.
 
         Raises:
             ConfigDBError: A request to ConfigDB failed.
@@ -137,7 +137,7 @@ class Workspace:
         return [self.environment(environment_id) for environment_id in self.list_environment_ids()]
 
     def status(self, environment_id: int | None = None) -> list[EnvironmentSummary]:
-        """Return the status of every synced environment, or only of ``environment_id`` if it is given (U35).
+        """Return the status of every synced environment, or only of ``environment_id`` if it is given.
 
         Raises:
             SettingsError: No status is recorded for the requested environment.
@@ -148,7 +148,7 @@ class Workspace:
         return export_status(session, environment_id).summaries
 
     def approve(self, digest: str) -> int | None:
-        """Approve a set of unsafe changes that a sync would otherwise withhold (F5).
+        """Approve a set of unsafe changes that a sync would otherwise withhold.
 
         A change is unsafe if, for example, it would remove too many of a document's keys. The approval is used once, by
         the next sync that finds exactly the same set of changes.

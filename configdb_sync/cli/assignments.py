@@ -1,4 +1,4 @@
-"""Parse values that are given on the command line (YAML-20).
+"""Parse values that are given on the command line.
 
 Secrets are rejected, because other users of the machine can see a command's arguments.
 """

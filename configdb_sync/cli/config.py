@@ -1,4 +1,4 @@
-"""``configdb-sync config``: read and write raw ConfigDB documents (U16).
+"""``configdb-sync config``: read and write raw ConfigDB documents.
 
 The subcommands are named after those of ``fuel2 config``.
 """

@@ -1,4 +1,4 @@
-"""The ``deploy`` command (U39)."""
+"""The ``deploy`` command."""
 
 from __future__ import annotations
 

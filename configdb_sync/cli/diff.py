@@ -1,4 +1,4 @@
-"""``configdb-sync diff``: compare nodes, environments, or the versions of a document (U17, U26)."""
+"""``configdb-sync diff``: compare nodes, environments, or the versions of a document."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ``doctor`` command, which shows the settings and tests the connections (U3, U8)."""
+"""The ``doctor`` command, which shows the settings and tests the connections."""
 
 from __future__ import annotations
 

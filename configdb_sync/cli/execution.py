@@ -1,4 +1,4 @@
-"""Run a sync from the command line, and print plans and reports (U14, F5).
+"""Run a sync from the command line, and print plans and reports.
 
 This module also terminates a sync that hangs. When the sync runs as a deployment stage, the module produces the log and
 the exit code that Fuel expects.

@@ -1,4 +1,4 @@
-"""Suggest a corrected command after a usage error (U26).
+"""Suggest a corrected command after a usage error.
 
 Suggestions are only printed, never run. The tables in this module cover the mistakes whose corrections cannot be
 derived from the command definitions.

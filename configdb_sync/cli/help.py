@@ -327,7 +327,7 @@ def _must_be_unique(parameter: click.Parameter) -> bool:
 
 
 class EditGroup(CommandGroup):
-    """A group of commands that change data, and that reject a repeated single-value option (R7).
+    """A group of commands that change data, and that reject a repeated single-value option.
 
     By default, click would accept ``--key a --key b`` and silently ignore ``a``, so only one of the two keys would be
     changed.

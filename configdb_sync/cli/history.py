@@ -1,4 +1,4 @@
-"""``configdb-sync history``: show sync runs, changes and document versions, and undo changes (U14, U17)."""
+"""``configdb-sync history``: show sync runs, changes and document versions, and undo changes."""
 
 from __future__ import annotations
 

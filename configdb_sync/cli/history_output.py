@@ -1,4 +1,4 @@
-"""The output of the ``history`` command: sync runs, changes and document versions (U14, U17)."""
+"""The output of the ``history`` command: sync runs, changes and document versions."""
 
 from __future__ import annotations
 

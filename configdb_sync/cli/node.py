@@ -1,4 +1,4 @@
-"""``configdb-sync node``: list, inspect, restore, replace and forget nodes (U32, U36)."""
+"""``configdb-sync node``: list, inspect, restore, replace and forget nodes."""
 
 from __future__ import annotations
 

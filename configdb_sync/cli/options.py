@@ -175,7 +175,7 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
     Args:
         *setting_names: The settings to add options for.
         needs_state: Whether to fail if the configured state directory or database does not exist. Without this check, a
-            mistyped path would create an empty database, and the command would just report that it found nothing (R8).
+            mistyped path would create an empty database, and the command would just report that it found nothing.
     """
     if not {"database", "configdb_database"}.isdisjoint(setting_names):
         setting_names = (*dict.fromkeys((*setting_names, "key_file")),)

@@ -1,4 +1,4 @@
-"""``configdb-sync override``: set, remove and list overrides (U25, U27, U32)."""
+"""``configdb-sync override``: set, remove and list overrides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync override export`` and ``apply``: manage rules in a version-controlled file (U28)."""
+"""``configdb-sync override export`` and ``apply``: manage rules in a version-controlled file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Print overrides and the results of changing them (U25, U27, U36, U42)."""
+"""Print overrides and the results of changing them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync lookup`` and ``find``: query an environment's settings (U24, U26)."""
+"""``configdb-sync lookup`` and ``find``: query an environment's settings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read a service's command-line options from the ``services`` section of the settings file (U3)."""
+"""Read a service's command-line options from the ``services`` section of the settings file."""
 
 from __future__ import annotations
 

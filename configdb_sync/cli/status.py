@@ -1,4 +1,4 @@
-"""``configdb-sync status``: the status of environments and their nodes (S1-S8, U14)."""
+"""``configdb-sync status``: the status of environments and their nodes."""
 
 from __future__ import annotations
 

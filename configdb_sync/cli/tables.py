@@ -1,4 +1,4 @@
-"""Print lists as tables, CSV, JSON or YAML, with a choice of columns (U16)."""
+"""Print lists as tables, CSV, JSON or YAML, with a choice of columns."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync watch``: check environments once or at an interval, and print the findings (U29)."""
+"""``configdb-sync watch``: check environments once or at an interval, and print the findings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Manage the key file and the encryption of the databases (U30)."""
+"""Manage the key file and the encryption of the databases."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ def convert_databases(state: EncryptableState, *, decrypt: bool = False) -> Iter
 
 
 def drop_key(state: EncryptableState, key_id: str, *, force: bool = False) -> Path:
-    """Move an unused key from the key file to a separate file, and return the new file's path (R8).
+    """Move an unused key from the key file to a separate file, and return the new file's path.
 
     If the settings point to the wrong database, a key that is still needed would appear unused. As a precaution, each
     database must therefore exist and contain data that is encrypted with this key file. ``force`` skips this

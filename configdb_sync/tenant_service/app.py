@@ -1,4 +1,4 @@
-"""The WSGI application for one endpoint of the tenant service (T1, T14, T16, T17, R5).
+"""The WSGI application for one endpoint of the tenant service.
 
 It routes, authenticates, authorizes and meters each request.
 """
@@ -95,7 +95,7 @@ def _set_request_id_and_reason_phrase(response: ApiResponse, request_id: str) ->
 class TenantsApplication:
     """One endpoint as a WSGI application. Thread-safe.
 
-    The ``public`` endpoint is read-only and never mentions other tenants (T12). ``buckets`` limits each client's
+    The ``public`` endpoint is read-only and never mentions other tenants. ``buckets`` limits each client's
     request rate. With ``behind_proxy``, the client's address is taken from X-Forwarded-For.
     """
 

@@ -1,4 +1,4 @@
-"""Request handlers for a data source and its documents in ConfigDB (T2, T11, T16, T17).
+"""Request handlers for a data source and its documents in ConfigDB.
 
 The handlers look up the URL path in the tenant registry, and read documents by the ConfigDB definition ID that is
 stored there. This ensures that users can read only the data sources that their tenant owns.

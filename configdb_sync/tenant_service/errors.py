@@ -1,4 +1,4 @@
-"""Translate domain errors into HTTP errors for all request handlers (T12)."""
+"""Translate domain errors into HTTP errors for all request handlers."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def explain_invalid_input(environment_id: int) -> Iterator[None]:
     """Convert an error about the keys, nodes or rules in a request to ``HTTPError`` 400 or 409.
 
     Unlike ``translate_error``, this keeps the hint. The hints of these errors name the fields of the request, or
-    suggest a similar key (U46).
+    suggest a similar key.
     """
     try:
         yield

@@ -1,4 +1,4 @@
-"""Handlers for tenants, their environments and data sources, moves and the audit trail (T2-T11, T15, S4).
+"""Handlers for tenants, their environments and data sources, moves and the audit trail.
 
 Handlers let domain errors propagate; the application translates them.
 """
@@ -57,7 +57,7 @@ def build_request_change_info(request: Request[Any]) -> ChangeInfo:
 
 
 def refresh_status(request: Request[Any], fields: str | None = None) -> bool:
-    """Update the requested resource's status by polling the status drivers (S6).
+    """Update the requested resource's status by polling the status drivers.
 
     Polling is skipped if the client's ``fields`` parameter excludes the status. Returns False if the status may be
     stale.
@@ -68,7 +68,7 @@ def refresh_status(request: Request[Any], fields: str | None = None) -> bool:
 
 
 def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
-    """Return the requested page of tenants. A request for the first page updates the statuses for all pages (S8)."""
+    """Return the requested page of tenants. A request for the first page updates the statuses for all pages."""
     limit = request.context.limits.select_page_size(request.query.limit)
     recoverable = request.query.recoverable == "true"
     if request.context.drivers and request.context.history and request.query.marker is None:
@@ -78,12 +78,12 @@ def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
-    """List the active tenants, or the tenants that are marked for deletion (T15)."""
+    """List the active tenants, or the tenants that are marked for deletion."""
     return respond(read_tenant_page(request))
 
 
 def show_tenant(request: Request[ShowQuery]) -> ApiResponse:
-    """Show a tenant and its environments (T2, T3)."""
+    """Show a tenant and its environments."""
     context, query = request.context, request.query
     limit = context.limits.select_page_size(query.limit)
     is_fresh = refresh_status(request, query.fields)
@@ -99,7 +99,7 @@ def show_tenant(request: Request[ShowQuery]) -> ApiResponse:
 
 
 def put_tenant(request: Request[Query]) -> ApiResponse:
-    """Create a tenant, or replace its metadata (T4)."""
+    """Create a tenant, or replace its metadata."""
     registry, limit = request.context.registry, request.context.limits.page_size
     body = _read_tenant_body(request)
 
@@ -152,7 +152,7 @@ def _check_status_unchanged(body: TenantBody, tenant: Tenant | None) -> None:
 
 
 def delete_tenant(request: Request[Query]) -> ApiResponse:
-    """Mark a tenant for deletion (T5)."""
+    """Mark a tenant for deletion."""
     reject_body(request)
     deletion = request.context.registry.mark_deleted(
         build_request_change_info(request),
@@ -168,7 +168,7 @@ def delete_tenant(request: Request[Query]) -> ApiResponse:
 
 
 def recover_tenant(request: Request[Query]) -> ApiResponse:
-    """Recover a tenant that is marked for deletion (T6)."""
+    """Recover a tenant that is marked for deletion."""
     reject_body(request)
     request.context.registry.recover(build_request_change_info(request), request.resource.tenant)
     return ApiResponse(204)
@@ -221,7 +221,7 @@ def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
 
 
 def show_move_preview(request: Request[MoveQuery]) -> ApiResponse:
-    """Preview a move: show the affected tenants and resources, as JSON or XML (T10)."""
+    """Preview a move: show the affected tenants and resources, as JSON or XML."""
     registry, path, destination = request.context.registry, request.resource, request.query.dest
     environment_ids = registry.list_move_environments(path, destination)
     try:
@@ -248,7 +248,7 @@ def _read_revisions(request: Request[MoveQuery], environment_ids: Sequence[int])
 
 
 def move_resources(request: Request[MoveQuery]) -> ApiResponse:
-    """Move resources to another tenant, and redirect to their new URL (T7, T8, T11)."""
+    """Move resources to another tenant, and redirect to their new URL."""
     context, destination = request.context, request.query.dest
     reject_body(request)
     if context.client is not None:
@@ -290,7 +290,7 @@ def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
     """Return the requested page of the audit trail.
 
     A new tenant can reuse the ID of a purged tenant. The purged tenant's entries are then hidden from the new tenant,
-    but operators still see them (T16).
+    but operators still see them.
     """
     limit = request.context.limits.select_page_size(request.query.limit)
     page = request.context.registry.list_audit_entries(
@@ -300,12 +300,12 @@ def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
 
 
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
-    """List the audit trail, newest first. Entries are kept after their tenant is purged (T15)."""
+    """List the audit trail, newest first. Entries are kept after their tenant is purged."""
     return respond(read_audit_page(request))
 
 
 def show_root(request: Request[Query]) -> ApiResponse:
-    """Show links to this endpoint's API descriptions (F11)."""
+    """Show links to this endpoint's API descriptions."""
     links = {"openapi": OPENAPI_PATH, "wadl": WADL_PATH}
     if request.is_public:
         return respond(ApiRoot(name="Tenant API", links=links))
@@ -313,12 +313,12 @@ def show_root(request: Request[Query]) -> ApiResponse:
 
 
 def show_health(request: Request[Query]) -> ApiResponse:
-    """Check that the registry's database is available and has free space (R9)."""
+    """Check that the registry's database is available and has free space."""
     return respond(Health(status=request.context.registry.database.check_health()))
 
 
 def show_metrics(request: Request[Query]) -> ApiResponse:
-    """Show the Prometheus metrics of all workers and environments (T14)."""
+    """Show the Prometheus metrics of all workers and environments."""
     context = request.context
     body = render_gauges(context.registry.database, context.clock)
     if context.metrics is not None:

@@ -1,4 +1,4 @@
-"""Read request bodies and build responses for the handlers (R7)."""
+"""Read request bodies and build responses for the handlers."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def encode_body(body: msgspec.Struct, fields: str | None = None) -> bytes:
 
 
 def mask_free_text(response: ApiResponse) -> None:
-    """Mask likely secrets in the ``status_details`` and ``metadata`` fields of a tenant response (T17).
+    """Mask likely secrets in the ``status_details`` and ``metadata`` fields of a tenant response.
 
     These fields contain free text from nodes, status drivers and operators. They must remain available while ConfigDB
     is down, so secrets are detected by pattern, not by comparison with the secrets in ConfigDB.
@@ -82,7 +82,7 @@ def mask_free_text(response: ApiResponse) -> None:
 
 
 def list_masked_values(response: ApiResponse) -> None:
-    """Add the ``masked`` field to a JSON response that contains masked values (U47).
+    """Add the ``masked`` field to a JSON response that contains masked values.
 
     The field lists their locations as JSON Pointers (RFC 6901). It is derived from the finished body, so that no route
     can omit it.

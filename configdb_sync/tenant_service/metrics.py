@@ -1,4 +1,4 @@
-"""Prometheus metrics of the tenant service, summed over all worker processes (T14).
+"""Prometheus metrics of the tenant service, summed over all worker processes.
 
 The number of distinct ``tenant`` labels is limited. Tenants beyond the limit are counted under ``/other``. A label is
 assigned on a tenant's first successful request, so that requests for nonexistent tenants cannot exhaust the limit.

@@ -1,4 +1,4 @@
-"""Render an XML document that lists the resources that would be moved to another tenant (T10)."""
+"""Render an XML document that lists the resources that would be moved to another tenant."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Generate the OpenAPI document from the routes and their types (T13)."""
+"""Generate the OpenAPI document from the routes and their types."""
 
 from __future__ import annotations
 

@@ -62,7 +62,7 @@ class DeleteRulesQuery(Query, frozen=True, kw_only=True):
 
 
 class MoveQuery(Query, frozen=True, kw_only=True):
-    """The query parameter that specifies the destination tenant of a move (T9)."""
+    """The query parameter that specifies the destination tenant of a move."""
 
     dest: TenantId
 

@@ -1,4 +1,4 @@
-"""List the routes that each policy rule protects, and authenticate users by tenant token (T12, T16)."""
+"""List the routes that each policy rule protects, and authenticate users by tenant token."""
 
 from __future__ import annotations
 

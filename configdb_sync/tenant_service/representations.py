@@ -1,4 +1,4 @@
-"""The request and response bodies of the tenant API, and their ETags (T2-T4, T10, S1)."""
+"""The request and response bodies of the tenant API, and their ETags."""
 
 from __future__ import annotations
 
@@ -338,7 +338,7 @@ def compute_row_etag(tenant_id: str, row: Tenant | EnvironmentHolding | Resource
 
 
 def build_metadata_headers(tenant_id: str, row: Tenant | EnvironmentHolding | Resource, etag: str) -> HeaderLines:
-    """Return the metadata headers of GET and HEAD (T3)."""
+    """Return the metadata headers of GET and HEAD."""
     headers = (
         ("ETag", f'"{etag}"'),
         ("Last-Modified", format_date_time(row.updated_at // MICROSECONDS_PER_SECOND)),

@@ -1,4 +1,4 @@
-"""The route type, URL matching, and the request object that handlers receive (T14)."""
+"""The route type, URL matching, and the request object that handlers receive."""
 
 from __future__ import annotations
 
@@ -164,7 +164,7 @@ class Router:
         ).bind("")
 
     def match(self, segments: Sequence[str]) -> Match:
-        """Match the decoded segments of a raw request target, none of which contains a slash (T1).
+        """Match the decoded segments of a raw request target, none of which contains a slash.
 
         Raises ``InvalidNameError`` for an invalid tenant ID or data source name, and ``HTTPError`` 404.
         """
@@ -209,7 +209,7 @@ class Request(Generic[QueryT]):
     is_operator: bool
     """Whether the caller may see information about other tenants."""
     may_read_secrets: bool
-    """Whether the caller may see unmasked passwords in a tenant's documents (T17)."""
+    """Whether the caller may see unmasked passwords in a tenant's documents."""
 
     @property
     def resource(self) -> ResourcePath:

@@ -1,4 +1,4 @@
-"""The request and response bodies of the rules routes (U46). Secrets in the responses are masked."""
+"""The request and response bodies of the rules routes. Secrets in the responses are masked."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Request handlers for rule sets: the rules that one tool or overrides file manages (U46).
+"""Request handlers for rule sets: the rules that one tool or overrides file manages.
 
 A write is ``override apply --prune`` with the entries from the request body.
 """
@@ -28,14 +28,14 @@ from configdb_sync.tenants.rows import RegistryTransaction
 
 
 def list_rule_sets(request: Request[Query]) -> ApiResponse:
-    """List the rule sets of an environment, including those that overrides files manage (U46)."""
+    """List the rule sets of an environment, including those that overrides files manage."""
     rule_sets = request.context.require_documents().read_rule_sets(request.environment)
     body = encode_body(bodies.build_list(request.environment, rule_sets))
     return respond_with_etag(request, compute_body_etag(body), lambda: body)
 
 
 def show_rule_set(request: Request[Query]) -> ApiResponse:
-    """Show a rule set with the state of each rule (U46)."""
+    """Show a rule set with the state of each rule."""
     managed = _read_rule_set(request)
     if not managed.statuses:
         raise _build_missing_error(request)
@@ -44,7 +44,7 @@ def show_rule_set(request: Request[Query]) -> ApiResponse:
 
 
 def put_rule_set(request: Request[PutRulesQuery]) -> ApiResponse:
-    """Replace the rules of a set, in one change (U46)."""
+    """Replace the rules of a set, in one change."""
     body = read_json(request)
     entries = body.get("overrides") if isinstance(body, dict) else None
     if not isinstance(entries, list) or not body.keys() <= {"overrides", "reason"}:
@@ -57,7 +57,7 @@ def put_rule_set(request: Request[PutRulesQuery]) -> ApiResponse:
 
 
 def delete_rule_set(request: Request[DeleteRulesQuery]) -> ApiResponse:
-    """Remove all rules of a set, in one change (U46)."""
+    """Remove all rules of a set, in one change."""
     reject_body(request)
     return _apply(request, [], request.query.reason, must_exist=True)
 
@@ -128,7 +128,7 @@ def _check_preconditions(request: Request[Any], rules: Sequence[Rule]) -> None:
 
 
 def _add_audit_entry(request: Request[Any], change: Change) -> None:
-    """Record a change in the audit trail of the environment's home tenant (T15).
+    """Record a change in the audit trail of the environment's home tenant.
 
     The audit trail outlives a purge, so the keys and values are left to the history entry that it refers to.
     """

@@ -1,4 +1,4 @@
-"""Run the tenant service, with checks before and after it starts listening (T1)."""
+"""Run the tenant service, with checks before and after it starts listening."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Convert the OpenAPI document to WADL (T13)."""
+"""Convert the OpenAPI document to WADL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tenant registry, which records the tenant that owns each data source (T1-T15, S1-S8).
+"""The tenant registry, which records the tenant that owns each data source.
 
 The registry is stored in the state database, and ConfigDB is updated to match it. This package uses these terms:
 

@@ -12,7 +12,7 @@ class TenantError(SettingsError):
 
 
 class InvalidNameError(TenantError):
-    """A tenant ID or data source name breaks the naming rules (T1)."""
+    """A tenant ID or data source name breaks the naming rules."""
 
 
 class InvalidMetadataError(TenantError):
@@ -20,7 +20,7 @@ class InvalidMetadataError(TenantError):
 
 
 class InvalidMoveError(TenantError):
-    """The source and the destination of a move are the same tenant (T9)."""
+    """The source and the destination of a move are the same tenant."""
 
 
 class TenantNotFoundError(TenantError):
@@ -33,13 +33,13 @@ class ResourceNotFoundError(TenantError):
 
 @dataclass(eq=False)
 class ResourceMovedError(TenantError):
-    """The environment or data source was moved to another tenant. ``owner`` is the new owner's ID (T7)."""
+    """The environment or data source was moved to another tenant. ``owner`` is the new owner's ID."""
 
     owner: str = field(kw_only=True)
 
 
 class TenantDeletedError(TenantError):
-    """The tenant is marked for deletion (T5)."""
+    """The tenant is marked for deletion."""
 
 
 class OwnerDeletedError(ConfigDBSyncError):
@@ -51,11 +51,11 @@ class TenantExistsError(TenantError):
 
 
 class TenantNotDeletedError(TenantError):
-    """The tenant cannot be recovered because it is not marked for deletion (T6)."""
+    """The tenant cannot be recovered because it is not marked for deletion."""
 
 
 class TenantNotUpdatableError(TenantError):
-    """The tenant's metadata is read-only (T4)."""
+    """The tenant's metadata is read-only."""
 
 
 class ConcurrentPurgeError(TenantError):
@@ -63,7 +63,7 @@ class ConcurrentPurgeError(TenantError):
 
 
 class ResourceBusyError(TenantError, BusyError):
-    """A data source cannot be moved while a run is processing it (T8)."""
+    """A data source cannot be moved while a run is processing it."""
 
 
 class MoveUnsupportedError(TenantError):

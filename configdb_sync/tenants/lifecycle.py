@@ -1,4 +1,4 @@
-"""Create, update, delete, recover and purge tenants (T4-T6).
+"""Create, update, delete, recover and purge tenants.
 
 Most functions here run inside a ``RegistryTransaction``. ``Registry`` exposes them as methods that open the
 transaction.
@@ -114,7 +114,7 @@ def put_tenant(
     metadata: Mapping[str, str] | None,
     check_preconditions: TenantCheck = lambda _: None,
 ) -> tuple[Tenant, bool]:
-    """Create a tenant or replace its metadata. Return the tenant and whether it was created (T4).
+    """Create a tenant or replace its metadata. Return the tenant and whether it was created.
 
     Raises:
         TenantExistsError: The tenant is marked for deletion, or it already exists and ``metadata`` is None.
@@ -227,7 +227,7 @@ def mark_deleted(
     retention_microseconds: int,
     check_preconditions: TenantCheck = lambda _: None,
 ) -> Deletion:
-    """Mark a tenant for deletion. It can be recovered until the retention period ends (T5).
+    """Mark a tenant for deletion. It can be recovered until the retention period ends.
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
     """
@@ -244,7 +244,7 @@ def mark_deleted(
 
 
 def describe_deletion_risk(tenant_id: str, environment_ids: Collection[int]) -> str:
-    """Return a warning about the deployments of a deleted tenant's environments (F8)."""
+    """Return a warning about the deployments of a deleted tenant's environments."""
     tenant = shlex.quote(tenant_id)
     environments = f"environment{'s' if len(environment_ids) > 1 else ''} {format_names(map(str, environment_ids))}"
     return (
@@ -267,7 +267,7 @@ def list_deleted_owners(connection: Connection) -> list[tuple[int, str]]:
 
 
 def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[EnvironmentHolding]:
-    """Cancel a tenant's deletion, and return the environments in which it owns data (T6).
+    """Cancel a tenant's deletion, and return the environments in which it owns data.
 
     Raises ``TenantNotFoundError`` or ``TenantNotDeletedError``.
     """
@@ -297,7 +297,7 @@ def find_expired_tenants(connection: Connection, time: int) -> dict[str, int]:
 
 
 def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
-    """Permanently delete an expired tenant, and queue the deletion of its data sources in ConfigDB (T5).
+    """Permanently delete an expired tenant, and queue the deletion of its data sources in ConfigDB.
 
     Return False if the tenant is gone or has been recovered in the meantime.
     """

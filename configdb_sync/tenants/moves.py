@@ -1,4 +1,4 @@
-"""Transfer a data source, an environment, or all of a tenant's data to another tenant (T7, T8, T10, T11).
+"""Transfer a data source, an environment, or all of a tenant's data to another tenant.
 
 A *holding* is the set of data sources that one tenant owns in one environment. Each move records the former owner, so
 that the tenant API can redirect the old URLs.
@@ -65,7 +65,7 @@ class MoveSummary:
 
 @dataclass(frozen=True)
 class MovePreview:
-    """The tenants, environments and data sources that a move would affect (T10)."""
+    """The tenants, environments and data sources that a move would affect."""
 
     source: Tenant
     destination: Tenant

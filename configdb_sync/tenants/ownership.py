@@ -1,4 +1,4 @@
-"""Record the owner and the status of each data source in an environment (S1, S8, U6).
+"""Record the owner and the status of each data source in an environment.
 
 New data sources are assigned to the environment's *home tenant*.
 """
@@ -152,7 +152,7 @@ def set_status(
     *,
     decided_names: Collection[str] = (),
 ) -> int:
-    """Store the status of data sources, update the status counters, and return the number of changes (S7).
+    """Store the status of data sources, update the status counters, and return the number of changes.
 
     Data sources without an owner are skipped.
 
@@ -239,14 +239,14 @@ def _update_parents(
             if holding.number in deltas_by_holding or owner != parent:
                 transaction.add_counts(owner, deltas_by_holding.get(holding.number, StatusCounts()))
             else:
-                # The tag identifies a move preview, which shows no details (T10).
+                # The tag identifies a move preview, which shows no details.
                 transaction.add_counts(owner, StatusCounts(), tag=owner.tag)
 
 
 def set_aggregate_status(
     transaction: RegistryTransaction, owner: Tenant | EnvironmentHolding, update: StatusUpdate, *, by_driver: bool
 ) -> None:
-    """Store the status that the status drivers reported for a tenant or for one of its environments (S7).
+    """Store the status that the status drivers reported for a tenant or for one of its environments.
 
     If the row has changed since ``owner`` was read, the reported status may be outdated, and is discarded.
     ``by_driver`` is false if the status only follows from what ``owner`` contains.

@@ -1,4 +1,4 @@
-"""Types for the tenant API's filtering and pagination parameters (T1, T15)."""
+"""Types for the tenant API's filtering and pagination parameters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tenant IDs, data source names, and the paths that identify a tenant's resources (T1, T2, T7).
+"""Tenant IDs, data source names, and the paths that identify a tenant's resources.
 
 Names are never normalized, case-folded or trimmed.
 """

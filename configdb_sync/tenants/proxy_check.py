@@ -1,4 +1,4 @@
-"""Check that proxies in front of the tenant service do not modify request URLs or responses (T1).
+"""Check that proxies in front of the tenant service do not modify request URLs or responses.
 
 The test requests do not need a token. They cannot change any data, even if a proxy rewrites them.
 """

@@ -1,4 +1,4 @@
-"""Read-only queries on the tenant registry: paginated lists (T15) and resource lookups by path (T7).
+"""Read-only queries on the tenant registry: paginated lists and resource lookups by path.
 
 Pagination uses markers instead of offsets. A marker identifies the last item on the previous page, and still works if
 that item has been deleted.

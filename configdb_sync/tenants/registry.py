@@ -1,4 +1,4 @@
-"""The registry of tenants and their data sources (T1-T11).
+"""The registry of tenants and their data sources.
 
 ``Registry`` exposes the functions in the ``lifecycle``, ``ownership``, ``moves`` and ``queries`` modules as methods.
 Each method that writes takes a ``ChangeInfo`` as its first argument and runs in one transaction.

@@ -1,4 +1,4 @@
-"""The JSON representations that are used by both the tenant API and the status reports (T2, S1)."""
+"""The JSON representations that are used by both the tenant API and the status reports."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Data classes for the tenant registry's rows, and the transaction class that is used to change them.
 
 There is a row for each tenant, each data source and each *holding*, which is the set of data sources that one tenant
-owns in one environment. Every row stores a status (S1-S3). The status of a tenant or holding is derived from its data
+owns in one environment. Every row stores a status. The status of a tenant or holding is derived from its data
 sources.
 """
 
@@ -95,7 +95,7 @@ class Tenant(StatusRow):
 
     @property
     def project(self) -> str:
-        """The Keystone project whose users may read the tenant (T12)."""
+        """The Keystone project whose users may read the tenant."""
         return self.metadata.get("project_id", self.id)
 
 
@@ -121,7 +121,7 @@ class EnvironmentHolding(StatusRow):
 
     @property
     def is_busy(self) -> bool:
-        """Whether a status driver reports BUILD for the environment itself (T7)."""
+        """Whether a status driver reports BUILD for the environment itself."""
         return self.status is Status.BUILD and self.is_set_by_driver
 
 
@@ -146,7 +146,7 @@ class Resource(StatusRow):
 
     @property
     def is_busy(self) -> bool:
-        """Whether a sync or another backend is working on the data source. A waiting change does not count (T7)."""
+        """Whether a sync or another backend is working on the data source. A waiting change does not count."""
         return self.status is Status.BUILD and (self.run is not None or self.is_set_by_driver)
 
 
@@ -263,7 +263,7 @@ _SELECT_RESOURCE = sa.select(RESOURCES).where(
 
 
 def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> StatusUpdate:
-    """Return the aggregate status and details for a tenant or for one of its environments (S1).
+    """Return the aggregate status and details for a tenant or for one of its environments.
 
     The aggregate status is the worst status of any resource that ``owner`` contains.
     """
@@ -392,7 +392,7 @@ class RegistryTransaction:
         self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
 
     def add_audit_entry(self, tenant_id: str, path: str, action: str, **details: Any) -> None:
-        """Add an entry to the audit trail (T15). ``path`` is relative to the tenant."""
+        """Add an entry to the audit trail. ``path`` is relative to the tenant."""
         self.connection.execute(
             sa.insert(AUDIT).values(
                 **vars(self.change),

@@ -1,4 +1,4 @@
-"""The status of tenants, environments and data sources, and the rules for aggregating it (S1-S3)."""
+"""The status of tenants, environments and data sources, and the rules for aggregating it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ StatusName = Literal["ACTIVE", "BUILD", "ERROR"]
 
 
 class Status(StrEnum):
-    """The status of a resource, as stored in the database (S5). An unknown status is None."""
+    """The status of a resource, as stored in the database. An unknown status is None."""
 
     ACTIVE = "active"
     BUILD = "build"
@@ -28,12 +28,12 @@ _BEST_TO_WORST = (None, Status.ACTIVE, Status.BUILD, Status.ERROR)
 
 
 def rank_status(status: Status | None) -> int:
-    """Return a number that is higher for a worse status (S1)."""
+    """Return a number that is higher for a worse status."""
     return _BEST_TO_WORST.index(status)
 
 
 def list_worse_statuses(status: Status | None) -> list[Status]:
-    """Return the statuses that are worse than ``status`` (S1)."""
+    """Return the statuses that are worse than ``status``."""
     return [worse for worse in _BEST_TO_WORST[rank_status(status) + 1 :] if worse is not None]
 
 
@@ -53,7 +53,7 @@ def format_status(status: Status | None) -> StatusName | None:
 
 
 def truncate_details(details: str | None) -> str | None:
-    """Prepare status details for storage: replace NULs and surrogates, and truncate to 4096 characters (S3)."""
+    """Prepare status details for storage: replace NULs and surrogates, and truncate to 4096 characters."""
     if not details:
         return None
     details = details.replace("\0", "\ufffd").encode("utf-8", "replace").decode("utf-8")
@@ -63,7 +63,7 @@ def truncate_details(details: str | None) -> str | None:
 
 
 def join_details(texts: Sequence[str]) -> str | None:
-    """Combine the first few of ``texts`` into status details, and count the others (S3)."""
+    """Combine the first few of ``texts`` into status details, and count the others."""
     omitted_count = len(texts) - _MAX_LISTED_DETAILS
     suffix = f"; and {omitted_count} more" if omitted_count > 0 else ""
     return truncate_details("; ".join(texts[:_MAX_LISTED_DETAILS]) + suffix)
@@ -80,7 +80,7 @@ class StatusCounts:
 
     @property
     def status(self) -> Status | None:
-        """The worst status of any data source. From worst to best, the order is ERROR, BUILD, ACTIVE, None (S1)."""
+        """The worst status of any data source. From worst to best, the order is ERROR, BUILD, ACTIVE, None."""
         if self.error:
             return Status.ERROR
         if self.build:

@@ -1,4 +1,4 @@
-"""Poll the status drivers in order, with throttling and deadlines, and store any status changes (S1, S6, S7)."""
+"""Poll the status drivers in order, with throttling and deadlines, and store any status changes."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class DriverChain:
         """Update the stored status of the resource at ``path``.
 
         Returns False if the status may be stale, because a remote driver or the database failed. This method never
-        raises an exception. Failures are logged and counted, and the stored status is kept (S7).
+        raises an exception. Failures are logged and counted, and the stored status is kept.
         """
         now = self._clock.monotonic()
         with self._lock:
@@ -245,7 +245,7 @@ class PollClaim:
 
 @dataclass
 class PollThrottle:
-    """Limits how often a resource's status is polled across all processes (S6).
+    """Limits how often a resource's status is polled across all processes.
 
     The time of the last poll is stored in one database row per resource path. This class is thread-safe.
     """

@@ -1,10 +1,10 @@
-"""Status drivers, which determine the status of tenants, environments and data sources (S6).
+"""Status drivers, which determine the status of tenants, environments and data sources.
 
 Drivers are plugins that are loaded from entry points. They run in order, and each driver can change the status that the
 previous driver reported.
 
 Drivers run as trusted code in the tenant service's process. Each call has a time limit, and any exception is treated as
-a driver failure (R6).
+a driver failure.
 """
 
 from __future__ import annotations
@@ -131,7 +131,7 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """Reports the status that follows from the recorded syncs, checks, overrides and rollouts (S8).
+    """Reports the status that follows from the recorded syncs, checks, overrides and rollouts.
 
     This driver always recomputes the status, ignoring the status that is passed in. For example, an ERROR that another
     driver reported in the previous poll is cleared, and that driver must report it again if the problem persists.
@@ -177,7 +177,7 @@ class ConfigDBDriver(StatusDriver):
     """Checks that ConfigDB is available and still contains each data source's resource definition.
 
     The driver also notices the overrides that other machines have changed, because the ``sync`` driver must work
-    without ConfigDB (S8).
+    without ConfigDB.
     """
 
     local = False
@@ -230,7 +230,7 @@ class ConfigDBDriver(StatusDriver):
 def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, StatusDriver]:
     """Create the named drivers, in order.
 
-    Raises ``SettingsError`` if a driver is not installed, fails to load, hangs or lacks a method (R6), or if other
+    Raises ``SettingsError`` if a driver is not installed, fails to load, hangs or lacks a method, or if other
     users could change the code in ``DRIVER_DIRECTORY``.
     """
     if not set(names) <= set(DEFAULT_DRIVERS):

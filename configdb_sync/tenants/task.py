@@ -1,4 +1,4 @@
-"""Update the tenant registry during a sync run (S8, T16).
+"""Update the tenant registry during a sync run.
 
 A sync creates the environment's home tenant if necessary, assigns new data sources to that tenant, and records the
 status of each data source.

@@ -1,4 +1,4 @@
-"""Per-tenant tokens, for public endpoints that do not use Keystone (T12, T16, T17)."""
+"""Per-tenant tokens, for public endpoints that do not use Keystone."""
 
 import hmac
 

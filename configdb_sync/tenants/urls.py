@@ -1,4 +1,4 @@
-"""Build the percent-encoded URLs of the tenant API (T1)."""
+"""Build the percent-encoded URLs of the tenant API."""
 
 from __future__ import annotations
 
@@ -28,5 +28,5 @@ def add_query(url: str, parameters: Mapping[str, object]) -> str:
 
 
 def build_next_url(url: str, marker: str | None, **parameters: object) -> str | None:
-    """Return the URL of the page after ``marker``, or None if there is no next page (T15)."""
+    """Return the URL of the page after ``marker``, or None if there is no next page."""
     return None if marker is None else add_query(url, {**parameters, "marker": marker})

@@ -1,4 +1,4 @@
-"""The usage log: one line of JSON per request, summed by tenant for charge-back (T14)."""
+"""The usage log: one line of JSON per request, summed by tenant for charge-back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A black-box check of the installed plugin on a running Fuel master (F6, YAML-01).
+"""A black-box check of the installed plugin on a running Fuel master.
 
 This module does not import configdb-sync, so that a bug in the package cannot affect the check too. It uses Nailgun's
 API, and runs the ``configdb-sync`` and ``mco`` commands on the master. The Hiera files are parsed by Ruby on each node.
@@ -260,7 +260,7 @@ class Nailgun:
         return dict(sections[PLUGIN])
 
     def enable_plugin(self, env: int) -> None:
-        """Enable the plugin without changing its settings (F7)."""
+        """Enable the plugin without changing its settings."""
         section = self.get_plugin_section(env)
         section["metadata"]["enabled"] = True
         self.request("PATCH", f"clusters/{env}/attributes", {"editable": {PLUGIN: section}})
@@ -394,7 +394,7 @@ def check_deploy_command(
     from ``nova.conf``.
 
     Fuel's task history must also agree with the command's report. Nova's task must have run on each compute node,
-    except that no task may run where ``deploy`` wrote the option directly (U38). No task may run on any other node.
+    except that no task may run where ``deploy`` wrote the option directly. No task may run on any other node.
     """
     env = computes[0]["cluster"]
     earlier_ids = nailgun.list_deployment_ids(env)
@@ -432,7 +432,7 @@ def check_deploy_command(
 def check_override_reaches_nova(
     master: Master, env: int, key: str, deploy: Callable[[str | None], None], *, value: str, original: str | None
 ) -> None:
-    """Deploy an override to the compute nodes, then remove the override and deploy the removal (U34).
+    """Deploy an override to the compute nodes, then remove the override and deploy the removal.
 
     The ``deploy`` callback receives the expected value. It runs a rollout and checks that Nova uses this value.
     """
@@ -449,7 +449,7 @@ def check_override_reaches_nova(
 
 
 def check_debug_reaches_nova(master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int) -> None:
-    """Check that Nova's task is reported as reading ``debug`` (U33). Then toggle the key and revert it."""
+    """Check that Nova's task is reported as reading ``debug``. Then toggle the key and revert it."""
     env = computes[0]["cluster"]
     explanation = master.query("lookup", DEBUG_KEY, "--env", str(env), "--node", str(computes[0]["id"]), "--explain")
     readers = sorted({reader["task"] for reader in explanation["readers"] or ()})

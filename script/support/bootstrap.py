@@ -230,7 +230,7 @@ def bootstrap(venv_kind: str) -> None:
 
 
 def restore_ownership() -> None:
-    """After a script has run with sudo, transfer root's files in the checkout to the checkout's owner (F11).
+    """After a script has run with sudo, transfer root's files in the checkout to the checkout's owner.
 
     Otherwise, the owner could not update or delete ``.venv`` and ``.cache``. This applies only if the owner invoked
     sudo. Symbolic links are not followed.

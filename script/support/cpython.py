@@ -1,4 +1,4 @@
-"""Builds the plugin's ``runtime/`` from the conda-forge packages that ``cpython.json`` pins (F2).
+"""Builds the plugin's ``runtime/`` from the conda-forge packages that ``cpython.json`` pins.
 
 The lock file also pins binutils, so that the result does not depend on the build machine's ``strip``.
 """

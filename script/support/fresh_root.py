@@ -1,4 +1,4 @@
-"""Run the README's commands on the last commit, in a new minimal Debian root file system (F9).
+"""Run the README's commands on the last commit, in a new minimal Debian root file system.
 
 This reveals undeclared dependencies, which go unnoticed on a machine that has run the tests before. The new system
 contains only Debian's required packages, apt, and the prerequisites from the README. The only environment variable is

@@ -53,7 +53,7 @@ def bundle_runtime_and_libraries(root: Path, cache: Path) -> None:
 
 
 def write_man_page_and_completion(root: Path) -> None:
-    """Write the man page and the bash completion to ``share/`` under ``root`` (F11).
+    """Write the man page and the bash completion to ``share/`` under ``root``.
 
     The bundled Python must already be installed under ``root``. Raises ``BuildError``.
     """

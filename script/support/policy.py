@@ -47,7 +47,7 @@ def prevent_service_starts(file: Path = FILE) -> Iterator[dict[str, str]]:
 
 @contextlib.contextmanager
 def prevent_starts_at_boot(directory: Path = SYSTEMD_DIRECTORY) -> Iterator[None]:
-    """On exit, disable the test dependencies' services that were enabled inside the ``with`` block (F11).
+    """On exit, disable the test dependencies' services that were enabled inside the ``with`` block.
 
     Packages enable their services regardless of ``policy-rc.d``, so RabbitMQ would listen on every address after the
     next boot. The unit links are removed directly, because ``systemctl`` may not be installed.

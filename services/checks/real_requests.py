@@ -1,4 +1,4 @@
-"""Make real requests to the OpenStack APIs on this node (U43). ``real-requests`` runs this under Python 2.7.
+"""Make real requests to the OpenStack APIs on this node. ``real-requests`` runs this under Python 2.7.
 
 Requests are sent directly to this node's address. The virtual IP in the catalog is unsuitable, because a healthy
 controller could respond and hide a failure on this node. The credentials come from the ``OS_*`` variables.

@@ -1,4 +1,4 @@
-"""U35: the examples of ``docs/reference/python-api.md`` run as printed."""
+"""The examples of ``docs/reference/python-api.md`` run as printed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The API finds environments without being told their IDs (U35)."""
+"""The API finds environments without being told their IDs."""
 
 from __future__ import annotations
 

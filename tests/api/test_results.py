@@ -1,4 +1,4 @@
-"""F11: a result of the Python API cannot be mistaken for the value or the success that it reports."""
+"""A result of the Python API cannot be mistaken for the value or the success that it reports."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ def test_threads_do_not_share_connections(session: Session) -> None:
 
 
 def test_next_command_checks_the_database_again(session: Session) -> None:
-    """R8: a long-lived workspace notices that the file was deleted between two calls."""
+    """A long-lived workspace notices that the file was deleted between two calls."""
     with closing(session.open_database()) as database:
         path = Path(database.url.database or "")
     path.unlink()

@@ -1,4 +1,4 @@
-"""U3, U12: files named in the settings are checked before any connection is attempted."""
+"""Files named in the settings are checked before any connection is attempted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U20, YAML-20: no command, page or result object shows a secret, whatever its form, unless asked to."""
+"""No command, page or result object shows a secret, whatever its form, unless asked to."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ INVOCATIONS = {
 }
 """The arguments with which each command is run: the first in each format, the others too in the long tests."""
 PARTLY_REFUSED = "node restore"
-"""Node 2 has new secrets, which a restore names and leaves alone because they may be Fuel's (U36)."""
+"""Node 2 has new secrets, which a restore names and leaves alone because they may be Fuel's."""
 COMMANDS_WITHOUT_VALUES = re.compile(
     r"approve|serve (configdb|tenants)"
     r"|tenant (create|set|delete|recover|move|adopt|purge|repair|token|check|usage|policy)"

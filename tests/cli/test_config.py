@@ -1,4 +1,4 @@
-"""U16: ``config get``, ``set``, ``del``, ``override`` and ``rm-override`` on an embedded ConfigDB."""
+"""``config get``, ``set``, ``del``, ``override`` and ``rm-override`` on an embedded ConfigDB."""
 
 from __future__ import annotations
 

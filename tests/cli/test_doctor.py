@@ -1,4 +1,4 @@
-"""``doctor`` shows every setting with its origin and checks each system, without revealing secrets (U3, U5, U12)."""
+"""``doctor`` shows every setting with its origin and checks each system, without revealing secrets."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_default_settings_pass_all_checks(cli: CommandLine) -> None:
 def test_tenants_in_fuels_keystone_cause_a_warning(
     cli: CommandLine, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, options: dict[str, object], expected_result: str
 ) -> None:
-    """T17: Nailgun would treat their users as administrators."""
+    """Nailgun would treat their users as administrators."""
     clouds = {
         "same-host": {"auth": {"auth_url": "http://10.20.0.2:5000"}},
         "same-domain": {"auth": {"auth_url": "http://192.0.2.1:5000", "user_domain_name": "fuel"}},

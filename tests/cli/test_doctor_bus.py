@@ -1,4 +1,4 @@
-"""``doctor`` with a real broker, real MCollective nodes and simulated ones (U3, U8, U12)."""
+"""``doctor`` with a real broker, real MCollective nodes and simulated ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U8: which nodes ``doctor`` contacts and what it reports about each, on a simulated bus."""
+"""Which nodes ``doctor`` contacts and what it reports about each, on a simulated bus."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_selected_node_that_does_not_reply_fails_the_check(cli: CommandLine, mon
 def test_nodes_of_other_environments_are_not_listed(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_nailgun: bool
 ) -> None:
-    """U4: all environments share one bus, so node 77 replies although it is not in environment 5."""
+    """All environments share one bus, so node 77 replies although it is not in environment 5."""
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1", "2", "3")).code == ExitCode.OK
     install_simulated_bus(monkeypatch, "1", "2", "3", "77", "master")
     with serve_with_login(create_small_nailgun()) as url:

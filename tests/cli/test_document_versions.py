@@ -1,4 +1,4 @@
-"""U17: the versions of a document, which the embedded ConfigDB keeps and tuning-box does not."""
+"""The versions of a document, which the embedded ConfigDB keeps and tuning-box does not."""
 
 from __future__ import annotations
 

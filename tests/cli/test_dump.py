@@ -78,7 +78,7 @@ def test_dump_and_load_count_the_same_documents(
 def test_rules_remain_rules_after_dump_and_load(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """U32: the dump records which blocks the rules wrote, so these do not turn into raw overrides."""
+    """The dump records which blocks the rules wrote, so these do not turn into raw overrides."""
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == 0
     assert cli("override", "set", "nova.debug=true", "--all", "--reason", "ticket 4711").code == 0
     assert cli("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
@@ -200,7 +200,7 @@ def test_invalid_document_is_detected_before_any_write(
 
 
 def test_ambiguous_dump_is_rejected(destination: ConfigDBCommands, dump_directory: Path) -> None:
-    """R7: neither of two files for one document wins, and neither of two equal keys."""
+    """Neither of two files for one document wins, and neither of two equal keys."""
     first_file, second_file, *_ = sorted(dump_directory.glob("nodes-*"))
     entry_text = json.dumps({**json.loads(first_file.read_text()), "values": {"other": 1}})
     for text, reason in (

@@ -1,4 +1,4 @@
-"""U30: ``admin encryption``, and the other commands with encrypted databases."""
+"""``admin encryption``, and the other commands with encrypted databases."""
 
 from __future__ import annotations
 
@@ -306,7 +306,7 @@ def test_key_is_not_dropped_while_a_database_is_locked(
 def test_key_is_dropped_only_if_both_databases_show_that_it_is_unused(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path
 ) -> None:
-    """R8: a database that is missing, empty or unreadable is no evidence."""
+    """A database that is missing, empty or unreadable is no evidence."""
     cli, old_key = encrypted_cli, keyring.read_key_file(key_file)[0]
     run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
     run_ok(cli, "admin", "encryption", "add-key")

@@ -452,7 +452,7 @@ LIKELY_TYPOS = [
 def test_likely_typo_is_rejected(
     synced_cli: CommandLine, directory: Path, options: str, bypass_flag: str, subject: str, hint: str
 ) -> None:
-    """U25: the error names close matches, and the one flag that bypasses the check."""
+    """The error names close matches, and the one flag that bypasses the check."""
     other_flags = {"--new-key", "--new-node", "--change-type"} - {bypass_flag}
     synced_cli.pop_writes()
     for flag in ("", *sorted(other_flags)):

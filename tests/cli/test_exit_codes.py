@@ -1,4 +1,4 @@
-"""F5: each kind of mistake has the same exit code in every command, and is named on standard error."""
+"""Each kind of mistake has the same exit code in every command, and is named on standard error."""
 
 from __future__ import annotations
 

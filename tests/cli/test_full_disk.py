@@ -1,4 +1,4 @@
-"""R8, R9: on a full disk, commands and servers name that cause, and work again once there is space."""
+"""On a full disk, commands and servers name that cause, and work again once there is space."""
 
 from __future__ import annotations
 

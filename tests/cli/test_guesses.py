@@ -1,4 +1,4 @@
-"""A first guess either works, or its error has the command that does (U26, U28)."""
+"""A first guess either works, or its error has the command that does."""
 
 from __future__ import annotations
 

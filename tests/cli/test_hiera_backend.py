@@ -1,4 +1,4 @@
-"""U4, U15: which nodes ``admin hiera-backend remove`` works on."""
+"""Which nodes ``admin hiera-backend remove`` works on."""
 
 from __future__ import annotations
 

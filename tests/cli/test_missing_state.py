@@ -1,4 +1,4 @@
-"""R8: a mistyped ``--state`` is an error, except for the commands that may start a new state."""
+"""A mistyped ``--state`` is an error, except for the commands that may start a new state."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U16, U20: JSON output matches its generated schema, and tables fit 80 columns."""
+"""JSON output matches its generated schema, and tables fit 80 columns."""
 
 from __future__ import annotations
 

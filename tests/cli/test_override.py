@@ -1,4 +1,4 @@
-"""``override set``, ``unset`` and ``list`` (U25, U27, U32)."""
+"""``override set``, ``unset`` and ``list``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U28: the GitLab pipeline in docs/how-to/version-control.md, run against a real repository and server."""
+"""The GitLab pipeline in docs/how-to/version-control.md, run against a real repository and server."""
 
 from __future__ import annotations
 

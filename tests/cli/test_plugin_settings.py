@@ -1,4 +1,4 @@
-"""U3: on a Fuel master, commands use the plugin's settings and show where each came from."""
+"""On a Fuel master, commands use the plugin's settings and show where each came from."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
 def test_stage_uses_the_time_that_the_release_allows(
     master_root: Path, tmp_path: Path, release: bytes | None, limit: int
 ) -> None:
-    """F5: Astute kills a task that exceeds its release's limit, so a stage must end before that."""
+    """Astute kills a task that exceeds its release's limit, so a stage must end before that."""
     if release is not None:
         (master_root / "etc").mkdir()
         (master_root / "etc/fuel_release").write_bytes(release)

@@ -1,4 +1,4 @@
-"""U5: ``admin keystone register`` against a real Keystone."""
+"""``admin keystone register`` against a real Keystone."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_service_with_another_name_is_reused(cli: CommandLine, keystone: peer.Ke
     """Clients look the service up by type, so a second one would make the endpoint ambiguous."""
     keystone.request("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})
     assert "service tuning-box of type config: unchanged" in register(cli).out
-    # A name applies only to a new service, which must not go unmentioned (F11).
+    # A name applies only to a new service, which must not go unmentioned.
     assert "not renamed; to rename it to mine" in register(cli, "--service-name", "mine").out
     for _ in range(2):
         keystone.request("POST", "/services", {"service": {"type": "config", "name": "more"}})
@@ -196,7 +196,7 @@ def test_v3_is_discovered_unless_url_names_another_version(
 def test_registration_works_through_the_masters_web_server(
     cli: CommandLine, keystone: peer.Keystone, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """F6: if the query string were lost on the way, a search would return other users and services to overwrite."""
+    """If the query string were lost on the way, a search would return other users and services to overwrite."""
     authority = create_authority(tmp_path, "master")
     certificate_and_key = authority.sign("nginx", "IP:127.0.0.1")
     with fuel_master.run_server(tmp_path / "nginx", keystone.url, keystone.url, certificate_and_key) as master:

@@ -1,4 +1,4 @@
-"""U3: ``admin services`` makes systemd match the settings file, and changes nothing else."""
+"""``admin services`` makes systemd match the settings file, and changes nothing else."""
 
 from __future__ import annotations
 
@@ -429,7 +429,7 @@ def master(machine: FakeMachine, nailgun: Nailgun, monkeypatch: pytest.MonkeyPat
 
 
 def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailgun: Nailgun) -> None:
-    """F7: the operator edits no file, and the command rewrites none of the operator's."""
+    """The operator edits no file, and the command rewrites none of the operator's."""
     settings_text = master.settings_file.read_text()
     output = run_admin("status-page")
     assert output.startswith("The status page is at https://10.20.0.2:8083/status\nSign in with your Fuel UI user")
@@ -517,7 +517,7 @@ def list_catalog_urls(keystone: peer.Keystone) -> list[str]:
 def test_one_command_turns_the_api_on_and_off(
     master: FakeMachine, master_keystone: peer.Keystone, nailgun: Nailgun
 ) -> None:
-    """F7, U5, U46: the catalog and the certificate follow the address, and repeating the command changes nothing."""
+    """The catalog and the certificate follow the address, and repeating the command changes nothing."""
     output = run_admin("api")
     assert output.startswith("The admin endpoint for tools is at https://10.20.0.2:8083\n")
     assert "The public endpoint for tenants is at https://10.20.0.2:8084\n" in output
@@ -612,7 +612,7 @@ def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, m
 def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
     master: FakeMachine, master_keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """U46: plain ``requests`` and real Ansible verify TLS, and never contact Keystone."""
+    """Plain ``requests`` and real Ansible verify TLS, and never contact Keystone."""
     root, (configdb_address, admin_address) = master.directory, (f"127.0.0.1:{find_free_port()}" for _ in range(2))
     cloud = shutil.copytree(ROOT / "examples/small-cloud", root / "cloud", symlinks=True)
     with monkeypatch.context() as patch:  # The master's Nailgun does not know the example cloud.

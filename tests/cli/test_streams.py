@@ -1,4 +1,4 @@
-"""F5: closed, full and broken standard streams, and arguments that are not valid UTF-8."""
+"""Closed, full and broken standard streams, and arguments that are not valid UTF-8."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U16: lists as tables, CSV, JSON and YAML, with a choice of columns."""
+"""Lists as tables, CSV, JSON and YAML, with a choice of columns."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every command in the documentation runs as printed (U24-U28)."""
+"""Every command in the documentation runs as printed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F4: the example cloud, and the keys that documents and help use as examples, are those of real Fuel nodes."""
+"""The example cloud, and the keys that documents and help use as examples, are those of real Fuel nodes."""
 
 from __future__ import annotations
 
@@ -177,7 +177,7 @@ def test_no_key_from_before_fuel_9_is_used() -> None:
 
 
 def test_readme_names_an_existing_directory_and_script_for_each_part() -> None:
-    """F11. The site's build checks the links in that table."""
+    """The site's build checks the links in that table."""
     section = (ROOT / "README.md").read_text(encoding="utf-8").split("\n## The parts\n")[1].partition("\n## ")[0]
     _header, _rule, *rows = (line for line in section.splitlines() if line.startswith("|"))
     assert len(rows) == 7

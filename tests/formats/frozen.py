@@ -1,4 +1,4 @@
-"""Frozen states, which every later version must open (R8).
+"""Frozen states, which every later version must open.
 
 A generation is the state of one release, in ``generations/VERSION``. ``script/freeze-state`` writes it for the release,
 and nothing may edit it afterwards. It contains only text, and its keys and passwords protect nothing:

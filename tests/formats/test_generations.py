@@ -1,4 +1,4 @@
-"""R8: the frozen states still work, and no format changes without a new version."""
+"""The frozen states still work, and no format changes without a new version."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""R8: data that a newer version wrote is refused, and is neither overwritten nor treated as empty."""
+"""Data that a newer version wrote is refused, and is neither overwritten nor treated as empty."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Adding the backend to a node's hiera.yaml only inserts text, and can be reverted exactly (U15)."""
+"""Adding the backend to a node's hiera.yaml only inserts text, and can be reverted exactly."""
 
 from __future__ import annotations
 

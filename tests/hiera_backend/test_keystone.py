@@ -1,4 +1,4 @@
-"""The backend gets Keystone tokens by password, caches them, and renews them when necessary (U5, U12, U15)."""
+"""The backend gets Keystone tokens by password, caches them, and renews them when necessary."""
 
 from __future__ import annotations
 
@@ -157,7 +157,7 @@ SECOND_URL = "http://127.0.0.1:9/second"
 def test_several_matching_endpoints_are_an_error_that_lists_them(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path, version: str
 ) -> None:
-    """R7: the catalog has several ConfigDB services, or one in several regions."""
+    """The catalog has several ConfigDB services, or one in several regions."""
     keystone.versions = (version,)
     keystone.extra_endpoints = [{"region": "RegionOne", "url": SECOND_URL}]
     response = LookupNode(ruby, tmp_path / "services", **build_settings(keystone)).look_up()
@@ -242,7 +242,7 @@ def test_cached_data_is_used_during_a_keystone_outage(node: LookupNode, keystone
 
 @pytest.mark.long
 def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
-    """A user who is confined to one environment (T16) finds ConfigDB in the catalog, and renews its tokens."""
+    """A user who is confined to one environment finds ConfigDB in the catalog, and renews its tokens."""
     token_seconds = 20  # A token must outlast the request that it was fetched for, also on a busy machine.
     # Keystone is shared with the run on the other Ruby, so the user and the region need names of their own.
     username, region = f"hiera-reader-{uuid.uuid4().hex}", f"hiera-{uuid.uuid4().hex}"

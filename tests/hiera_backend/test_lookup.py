@@ -1,4 +1,4 @@
-"""The backend fetches each data source once, caches it for the TTL, and then revalidates it (U15)."""
+"""The backend fetches each data source once, caches it for the TTL, and then revalidates it."""
 
 from __future__ import annotations
 
@@ -273,7 +273,7 @@ def test_duplicate_data_source_name_is_rejected(node: LookupNode, server: Server
 
 @pytest.mark.slow
 def test_environment_override_is_served_after_a_sync(ruby: Driver, cli: CommandLine, tmp_path: Path) -> None:
-    """U32. The server has Nailgun's prefix here."""
+    """The server has Nailgun's prefix here."""
     with closing(Cloud(tmp_path / "nodes", cli, dict(DEFAULT_SETTINGS))) as cloud:
         cloud.add_node(1)
         cloud.sync()

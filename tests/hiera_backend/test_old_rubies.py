@@ -1,4 +1,4 @@
-"""U15, F4: Fuel 9 nodes have Ruby 1.9.3, Puppet 3 and Hiera 1, which the tests cannot install."""
+"""Fuel 9 nodes have Ruby 1.9.3, Puppet 3 and Hiera 1, which the tests cannot install."""
 
 from __future__ import annotations
 

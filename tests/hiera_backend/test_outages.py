@@ -1,4 +1,4 @@
-"""When ConfigDB is unavailable or sends invalid responses, lookups use cached data or fail clearly (U15)."""
+"""When ConfigDB is unavailable or sends invalid responses, lookups use cached data or fail clearly."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The backend works in ``puppet apply``, with version 3 and 5 of hiera.yaml, and in the ``hiera`` command (U15)."""
+"""The backend works in ``puppet apply``, with version 3 and 5 of hiera.yaml, and in the ``hiera`` command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""For every key of the real environments, the backend gives the same value and type as the files (U15).
+"""For every key of the real environments, the backend gives the same value and type as the files.
 
 The tests cover Hiera 3 and Hiera 5, with the embedded server and with tuning-box 0.1.0.
 """

@@ -1,4 +1,4 @@
-"""U15, U24: the backend on nodes whose files were written by Fuel itself."""
+"""The backend on nodes whose files were written by Fuel itself."""
 
 from __future__ import annotations
 

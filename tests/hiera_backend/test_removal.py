@@ -1,4 +1,4 @@
-"""``admin hiera-backend remove`` leaves no code, password or data on nodes, without a deployment (U15, F5)."""
+"""``admin hiera-backend remove`` leaves no code, password or data on nodes, without a deployment."""
 
 from __future__ import annotations
 

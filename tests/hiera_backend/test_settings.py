@@ -1,4 +1,4 @@
-"""The settings file must be private, and errors name the invalid setting without its value (U3, U12, U15)."""
+"""The settings file must be private, and errors name the invalid setting without its value."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The plugin's tasks install the backend on a node and remove it completely (U15)."""
+"""The plugin's tasks install the backend on a node and remove it completely."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def test_rejected_login_is_a_warning_without_the_password(node: FuelNode) -> Non
 def test_the_domain_defaults_to_fuel_on_the_master(
     node: FuelNode, host: str | None, configured_domain: str, expected_domain: str
 ) -> None:
-    """U5: the master's address is 127.0.0.1 in this test, so ``localhost`` counts as another host."""
+    """The master's address is 127.0.0.1 in this test, so ``localhost`` counts as another host."""
     port = node.keystone.url.rpartition(":")[2]
     node.keystone.domain = expected_domain
     metadata = {"keystone_port": port, "default_domain": "ignored"}
@@ -101,7 +101,7 @@ def test_the_domain_defaults_to_fuel_on_the_master(
 
 
 def test_plugin_counts_as_enabled_only_if_it_is_in_the_plugins_list(node: FuelNode) -> None:
-    """U3: ``metadata.enabled`` is ignored."""
+    """``metadata.enabled`` is ignored."""
     path = node.root / "etc/astute.yaml"
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"plugins": [{"name": "ldap"}]}))
     original_files = snapshot_contents(node.root)
@@ -250,7 +250,7 @@ def test_task_commands_switch_hiera_to_configdb_and_back_in_a_chroot(node: FuelN
     ],
 )
 def test_error_names_the_invalid_plugin_field(node: FuelNode, changes: dict[str, Any], reason: str) -> None:
-    """U3: an invalid value is rejected rather than repaired or ignored."""
+    """An invalid value is rejected rather than repaired or ignored."""
     node.configure(**changes)
     assert reason in node.run_and_get_status("on")
     assert not node.settings.exists()

@@ -1,4 +1,4 @@
-"""The server's certificate is verified against the configured CA and the host name (U12, U15)."""
+"""The server's certificate is verified against the configured CA and the host name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Ruby backend restores types and names data sources exactly as the Python package does (U15, U19)."""
+"""The Ruby backend restores types and names data sources exactly as the Python package does."""
 
 from __future__ import annotations
 

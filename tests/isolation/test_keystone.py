@@ -1,4 +1,4 @@
-"""Tenant isolation with a real Keystone that is set up like a Fuel master's (T16)."""
+"""Tenant isolation with a real Keystone that is set up like a Fuel master's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A purged tenant's credentials never work again, and a new tenant with its ID inherits nothing (T16)."""
+"""A purged tenant's credentials never work again, and a new tenant with its ID inherits nothing."""
 
 from __future__ import annotations
 

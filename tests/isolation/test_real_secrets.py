@@ -1,4 +1,4 @@
-"""A tenant gets none of the secrets in real Fuel data, and all of the other values (T17).
+"""A tenant gets none of the secrets in real Fuel data, and all of the other values.
 
 The names below come from reading every distinct key of that data together with its values. They must stay independent
 of the masker, so do not derive them from its patterns. When data of another release is added, read its new keys too.

@@ -1,4 +1,4 @@
-"""F11: the URLs that a new user tries first lead to the API's description, and reveal nothing without a token."""
+"""The URLs that a new user tries first lead to the API's description, and reveal nothing without a token."""
 
 from __future__ import annotations
 

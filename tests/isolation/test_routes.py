@@ -1,4 +1,4 @@
-"""Every route of both services against every kind of caller (T16). ``test_keystone`` confirms the kinds."""
+"""Every route of both services against every kind of caller. ``test_keystone`` confirms the kinds."""
 
 from __future__ import annotations
 

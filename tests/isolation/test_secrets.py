@@ -1,4 +1,4 @@
-"""Nothing that a tenant can request gives a secret away, unless the policy grants it (T17)."""
+"""Nothing that a tenant can request gives a secret away, unless the policy grants it."""
 
 from __future__ import annotations
 

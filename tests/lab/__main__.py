@@ -1,4 +1,4 @@
-"""``script/lab``: runs a small cloud, or simulated nodes, on this machine (F11).
+"""``script/lab``: runs a small cloud, or simulated nodes, on this machine.
 
 The options are described in ``script/lab`` itself, so that ``--help`` works before anything is installed.
 """

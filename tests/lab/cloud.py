@@ -1,4 +1,4 @@
-"""The cloud that ``script/lab`` runs: the nodes of ``examples/small-cloud`` on a real message bus (F11).
+"""The cloud that ``script/lab`` runs: the nodes of ``examples/small-cloud`` on a real message bus.
 
 Each node is a ``Container``, so its ``/etc`` exists only in memory, and the kernel ends its processes when this one
 ends. The master is a directory with a settings file, a state and a few commands.

@@ -1,4 +1,4 @@
-"""F11: ``script/lab`` runs a working cloud, shows it in a tour, and leaves the machine as it was."""
+"""``script/lab`` runs a working cloud, shows it in a tour, and leaves the machine as it was."""
 
 from __future__ import annotations
 

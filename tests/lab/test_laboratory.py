@@ -1,4 +1,4 @@
-"""The RPC client against a real RabbitMQ and real MCollective daemons (U8, U10, U12, U14)."""
+"""The RPC client against a real RabbitMQ and real MCollective daemons."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_command_runs_in_each_nodes_private_directories(laboratory: Laboratory, 
 
 
 def test_command_output_is_returned_byte_for_byte(laboratory: Laboratory, rpc: BusRpc) -> None:
-    """BUS-01: ASCII, UTF-8, invalid UTF-8, all byte values, and large output with many NULs."""
+    """ASCII, UTF-8, invalid UTF-8, all byte values, and large output with many NULs."""
     all_bytes = bytes(range(256)) * 4
     large_content = hashlib.sha256(b"x").digest() * 30_000 + bytes(500_000)
     for content in (b"plain\n", "naïve ∑\n".encode(), b"\xff\xfe", all_bytes, large_content):
@@ -172,7 +172,7 @@ class LaggingClock(SystemClock):
 
 
 def test_clock_skew_matters_only_with_a_short_ttl(laboratory: Laboratory) -> None:
-    """BUS-11: a node ignores a request that has expired by its clock. With Fuel's ttl, that never happens."""
+    """A node ignores a request that has expired by its clock. With Fuel's ttl, that never happens."""
     settings = laboratory.build_settings()
     for ttl, expected_type in ((1, NoReply), (settings.signer.ttl, Reply)):
         with BusRpc(replace(settings, signer=replace(settings.signer, ttl=ttl)), LaggingClock()) as rpc:
@@ -182,7 +182,7 @@ def test_clock_skew_matters_only_with_a_short_ttl(laboratory: Laboratory) -> Non
 
 @pytest.mark.parametrize("wrong_setting", ["password", "user", "vhost"])
 def test_login_error_has_the_reason_but_not_the_password(laboratory: Laboratory, wrong_setting: str) -> None:
-    """BUS-03: a refused login looks like a hang unless the real broker's own reason is reported."""
+    """A refused login looks like a hang unless the real broker's own reason is reported."""
     settings = laboratory.build_settings()
     if wrong_setting == "vhost":
         settings = replace(settings, vhost="/mcollective")
@@ -206,7 +206,7 @@ def test_missing_exchange_is_reported_with_the_brokers_message(laboratory: Labor
 
 
 def test_large_messages_arrive_over_tls_with_the_right_ca(laboratory: Laboratory) -> None:
-    """U12: files contain passwords, so both directions must work over verified TLS."""
+    """Files contain passwords, so both directions must work over verified TLS."""
     large_content = bytes(range(256)) * 4000
     (laboratory.nodes["1"].hiera / "x").write_bytes(large_content)
     with BusRpc(laboratory.build_settings(tls=True)) as rpc:
@@ -218,7 +218,7 @@ def test_large_messages_arrive_over_tls_with_the_right_ca(laboratory: Laboratory
 
 
 def test_tls_with_the_wrong_ca_fails_before_the_login(laboratory: Laboratory, tmp_path: Path) -> None:
-    """U12: a broker that cannot be verified must never see the password."""
+    """A broker that cannot be verified must never see the password."""
     other_authority = create_authority(tmp_path, "other")
     settings = laboratory.build_settings(tls=True)
     host = replace(settings.hosts[0], tls=BrokerTLS(ca=(str(other_authority.certificate),)))
@@ -268,7 +268,7 @@ def test_missing_ca_file_is_reported(laboratory: Laboratory) -> None:
 
 
 def test_only_a_call_with_a_long_timeout_survives_a_broker_restart(laboratory: Laboratory) -> None:
-    """BUS-04, BUS-17: a call with a long timeout recovers, and one with a short timeout reports the broker."""
+    """A call with a long timeout recovers, and one with a short timeout reports the broker."""
     command = "test -e /etc/hiera/begun && exec echo done; touch /etc/hiera/begun; sleep 30"
     outcomes: list[Outcome] = []
     errors: list[BusError] = []
@@ -346,7 +346,7 @@ def test_doctor_reports_the_node_that_does_not_reply(laboratory: Laboratory, cli
 
 
 def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Path) -> None:
-    """U12: the configured CA is used. Verification is skipped only with ``fallback``, which prints a warning."""
+    """The configured CA is used. Verification is skipped only with ``fallback``, which prints a warning."""
     plain_config = laboratory.config.read_text()
     tls_config = plain_config.replace(
         f".port = {laboratory.broker.stomp_port}", f".port = {laboratory.broker.tls_port}"

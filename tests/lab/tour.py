@@ -1,4 +1,4 @@
-"""``script/lab --tour``: runs the main commands on the lab's cloud, and checks their effect on the nodes (F11)."""
+"""``script/lab --tour``: runs the main commands on the lab's cloud, and checks their effect on the nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A PostgreSQL primary with a synchronous standby, on one machine (R2)."""
+"""A PostgreSQL primary with a synchronous standby, on one machine."""
 
 from __future__ import annotations
 

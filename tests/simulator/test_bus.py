@@ -1,4 +1,4 @@
-"""Simulated nodes on a real broker, and how the client handles each injected fault (U14, BUS-08, BUS-10, BUS-18)."""
+"""Simulated nodes on a real broker, and how the client handles each injected fault."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ ERRORS_BY_FAULT = {
 
 
 def test_benchmark_nodes_have_latency_and_count_bytes(lab: Laboratory, tmp_path: Path) -> None:
-    """U13: a read and a write make one call of each kind. A busy machine can only make them take longer."""
+    """A read and a write make one call of each kind. A busy machine can only make them take longer."""
     create_node(tmp_path)
     content = random.Random(0).randbytes(300_000)
     with (
@@ -117,7 +117,7 @@ def test_benchmark_nodes_have_latency_and_count_bytes(lab: Laboratory, tmp_path:
 
 
 def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
-    """U14, BUS-08, BUS-10, BUS-18: a silent node, or a repeated or unreadable reply, must fail only its own node."""
+    """A silent node, or a repeated or unreadable reply, must fail only its own node."""
     faults_by_node = dict(enumerate(ERRORS_BY_FAULT, start=3))
     node_ids = [str(number) for number in range(1, len(ERRORS_BY_FAULT) + 5)]
     with (
@@ -222,7 +222,7 @@ def test_sync_writes_an_override_to_a_simulated_node(lab: Laboratory, cli: Comma
 
 
 def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: CommandLine) -> None:
-    """U29: a manual edit and an unresponsive node are reported, and resolved by the next sync."""
+    """A manual edit and an unresponsive node are reported, and resolved by the next sync."""
     nailgun, path = create_small_nailgun(ENVIRONMENT), "/etc/hiera/globals.yaml"
     for node in nailgun.nodes:
         node["fqdn"] = f"node-{node['id']}.domain.tld"

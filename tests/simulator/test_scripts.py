@@ -205,7 +205,7 @@ UPLOAD = {
     ],
 )
 def test_upload_inputs_are_validated_like_the_real_agent(changes: dict[str, Any], code: int) -> None:
-    """BUS-19: a more lenient simulator would hide requests that real nodes refuse."""
+    """A more lenient simulator would hide requests that real nodes refuse."""
     tree = Tree({"/etc": Directory(), "/etc/there": File(b"")})
     reply = call_agent(tree, "uploadfile", "upload", {**UPLOAD, **changes})
     assert reply is not None

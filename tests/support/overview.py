@@ -1,4 +1,4 @@
-"""Check that every overview of a cloud is the sum of its nodes' own pages (U14, U29)."""
+"""Check that every overview of a cloud is the sum of its nodes' own pages."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ warnings.filterwarnings("ignore", "'cgi' is deprecated", DeprecationWarning)
 
 
 def build_environ(state: Path, **variables: str) -> dict[str, str]:
-    """Return an environment like that of Fuel's deployment, without HOME or inherited settings (F5)."""
+    """Return an environment like that of Fuel's deployment, without HOME or inherited settings."""
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("OS_", "CONFIGDB_SYNC_"))}
     for name in ("HOME", "USER", "LOGNAME"):
         environ.pop(name, None)

@@ -1,4 +1,4 @@
-"""Check that all views show the same status, and that it agrees with the states of the files (S8)."""
+"""Check that all views show the same status, and that it agrees with the states of the files."""
 
 from __future__ import annotations
 

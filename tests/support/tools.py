@@ -9,7 +9,7 @@ from peers import TOOLS, ensure_tool
 def require_tool(name: str) -> str:
     """Return the path of one of ``peers.TOOLS``, installing it if necessary, or skip the test.
 
-    On Debian every user can install these, so CI does not allow that skip there (F9).
+    On Debian every user can install these, so CI does not allow that skip there.
     """
     assert name in TOOLS, f"declare {name} in TOOLS of script/support/peers.py"
     path = ensure_tool(name)

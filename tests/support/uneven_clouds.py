@@ -1,4 +1,4 @@
-"""Nodes whose Hiera files and hierarchies differ, as they do in a cloud with other plugins and local history (U44)."""
+"""Nodes whose Hiera files and hierarchies differ, as they do in a cloud with other plugins and local history."""
 
 from __future__ import annotations
 

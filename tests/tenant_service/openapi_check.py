@@ -1,4 +1,4 @@
-"""Validate every response that a test receives against the OpenAPI document (T13)."""
+"""Validate every response that a test receives against the OpenAPI document."""
 
 from __future__ import annotations
 

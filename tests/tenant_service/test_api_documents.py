@@ -1,4 +1,4 @@
-"""The OpenAPI and WADL documents are valid, and agree with the service (T13)."""
+"""The OpenAPI and WADL documents are valid, and agree with the service."""
 
 from __future__ import annotations
 
@@ -91,7 +91,6 @@ def test_runs_are_paged_by_number() -> None:
 
 
 def test_routes_for_tools_declare_their_lists_flags_and_body() -> None:
-    """U46."""
     path = "/environments/{environment}/rules/{name}"
     assert get_parameters(path, "put")["dry_run"]["schema"]["type"] == "boolean"
     assert OPENAPI["paths"][path]["put"]["requestBody"]["required"]

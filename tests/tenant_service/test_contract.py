@@ -1,4 +1,4 @@
-"""The contract of the tenant API (T1-T15), tested with raw requests to the running service."""
+"""The contract of the tenant API, tested with raw requests to the running service."""
 
 from __future__ import annotations
 
@@ -139,7 +139,7 @@ def list_audit_actions(api: Api, tenant: str) -> list[str]:
 
 
 class TestIds:
-    """Which tenant IDs are valid, and how they appear in URLs (T1)."""
+    """Which tenant IDs are valid, and how they appear in URLs."""
 
     @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])
     def test_tenant_with_a_valid_id_can_be_created_read_deleted_and_recovered(
@@ -199,7 +199,7 @@ class TestIds:
 
 
 class TestShow:
-    """GET and HEAD of tenants, environments and data sources (T2, T3)."""
+    """GET and HEAD of tenants, environments and data sources."""
 
     def test_get_and_head_have_the_same_metadata(
         self, api: Api, registry: Registry, tenant_a: str, environment_id: int
@@ -278,7 +278,7 @@ class TestShow:
 
 
 class TestPut:
-    """Creating and modifying tenants (T4, T5, S4)."""
+    """Creating and modifying tenants."""
 
     def test_put_creates_then_modifies_and_is_idempotent(self, api: Api) -> None:
         tenant = f"put {next(NUMBERS)}"
@@ -399,7 +399,7 @@ class TestPut:
 
 
 class TestDeleteAndRecover:
-    """Marking tenants for deletion, recovering them and purging them (T5, T6)."""
+    """Marking tenants for deletion, recovering them and purging them."""
 
     @pytest.mark.slow
     def test_recovery_restores_representations_etags_and_redirects(
@@ -446,7 +446,7 @@ class TestDeleteAndRecover:
 
 
 class TestMove:
-    """Moving resources between tenants, and the redirects that follow (T7, T8, T9)."""
+    """Moving resources between tenants, and the redirects that follow."""
 
     def test_old_url_of_a_moved_data_source_redirects_until_it_is_moved_back(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
@@ -566,7 +566,7 @@ class TestMove:
 
 
 class TestRaces:
-    """T5, T6, T7, T11: of concurrent requests one wins, and the registry stays consistent."""
+    """Of concurrent requests one wins, and the registry stays consistent."""
 
     def test_concurrent_move_and_delete_leave_one_owner_with_all_data_sources(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
@@ -626,7 +626,7 @@ class TestRaces:
 
 
 class TestMoveAction:
-    """The preview of a move, and moves that are conditional on its ETag (T10, T11)."""
+    """The preview of a move, and moves that are conditional on its ETag."""
 
     def test_json_and_xml_have_the_same_content(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
@@ -711,7 +711,7 @@ class TestMoveAction:
     def test_move_honors_wildcard_if_match_and_if_none_match(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        """A ``*`` matches if the source and the destination of the move exist (T11, RFC 9110 section 13.1)."""
+        """A ``*`` matches if the source and the destination of the move exist (RFC 9110 section 13.1)."""
         registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
         path = ResourcePath(tenant_a, environment_id, "q")
         assert api.post(build_move_url(path, "nobody"), "If-Match: *").status == 404
@@ -780,8 +780,6 @@ class TestMoveAction:
 
 
 class TestAccessAndLists:
-    """T12, T15, and the format of errors."""
-
     @pytest.mark.parametrize("target", ["/v1.0", "/v1.0/x", "/audit", "/v1.0/x/action/move?dest=y", "/nothing"])
     def test_request_without_a_valid_token_is_401(self, api: Api, target: str) -> None:
         for token in ("", "wrong", api.token + "x", api.token[:-1], "\u00e9"):
@@ -839,7 +837,7 @@ class TestAccessAndLists:
     def test_failed_and_no_op_requests_are_not_audited(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        """Requests that fail or change nothing leave no entry in the audit trail (T15)."""
+        """Requests that fail or change nothing leave no entry in the audit trail."""
         registry.ensure_home_tenant(create_change_info(), environment_id, tenant_a)
         registry.register(create_change_info(), tenant_a, environment_id, {"q": None, "r": None})
         url = url_for(tenant_a)
@@ -883,7 +881,7 @@ class TestAccessAndLists:
 
 
 def test_request_gives_500_if_the_wsgi_server_omits_the_raw_target() -> None:
-    """T1: a decoded path could name another tenant, so it must never be used."""
+    """A decoded path could name another tenant, so it must never be used."""
     registry = Mock(spec=Registry)
     application = TenantsApplication(
         ServiceContext(registry), OpenAccess(), Policy(SystemClock(), build_default_rules())
@@ -898,7 +896,7 @@ def test_request_gives_500_if_the_wsgi_server_omits_the_raw_target() -> None:
 def test_non_operator_is_redirected_when_repeating_a_move_but_not_on_get(
     tmp_path: Path, method: str, action: str, status: str
 ) -> None:
-    """A GET must not reveal the new owner, but a user who may move resources may learn of it (T7, T12)."""
+    """A GET must not reveal the new owner, but a user who may move resources may learn of it."""
     policy_file = tmp_path / "policy.yaml"
     policy_file.write_text('"admin:move": "role:mover"\n"admin:get": "role:mover"\n')
     policy_file.chmod(0o600)

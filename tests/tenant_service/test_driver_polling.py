@@ -1,4 +1,4 @@
-"""When the running service polls a third-party status driver, and what it shows of the result (S6)."""
+"""When the running service polls a third-party status driver, and what it shows of the result."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def data_source_path(service: Service, driver: DriverControl) -> ResourcePath:
 def test_get_polls_the_driver_and_stores_its_status(
     service: Service, driver: DriverControl, data_source_path: ResourcePath
 ) -> None:
-    """Details that are too long are truncated, and an unchanged status is not written again (S3, S6, S7)."""
+    """Details that are too long are truncated, and an unchanged status is not written again."""
     api, url = service.admin, build_url(data_source_path)
     assert api.get(url).json["status"] is None
     assert driver.pop_polls() == ["astute None"]
@@ -117,7 +117,7 @@ def test_get_polls_the_driver_and_stores_its_status(
 def test_tenant_and_environment_show_the_aggregate_status(
     service: Service, driver: DriverControl, data_source_path: ResourcePath
 ) -> None:
-    """A tenant and an environment show the most urgent status among their data sources (S1)."""
+    """A tenant and an environment show the most urgent status among their data sources."""
     for status in (Status.BUILD, Status.ERROR):
         driver.report_status(status.name)
         for url in (url_for(data_source_path.tenant), url_for(data_source_path.tenant, data_source_path.environment)):
@@ -129,7 +129,7 @@ def test_tenant_and_environment_show_the_aggregate_status(
 def test_driver_is_polled_only_if_the_response_includes_the_status(
     service: Service, driver: DriverControl, data_source_path: ResourcePath
 ) -> None:
-    """The list of tenants, move previews and requests whose ``fields`` omit the status call no driver (S6, T10)."""
+    """The list of tenants, move previews and requests whose ``fields`` omit the status call no driver."""
     api, tenant_url = service.admin, url_for(data_source_path.tenant)
     for resource in (
         ResourcePath(data_source_path.tenant),
@@ -155,7 +155,7 @@ def test_driver_is_polled_only_if_the_response_includes_the_status(
 
 @pytest.mark.slow
 def test_moves_use_the_stored_status(service: Service, driver: DriverControl, data_source_path: ResourcePath) -> None:
-    """A driver's new status affects a move only after a GET has stored it (T10, T11)."""
+    """A driver's new status affects a move only after a GET has stored it."""
     api, move_url = service.admin, build_move_url(data_source_path, "destination")
     etag = api.get(move_url).etag
     driver.report_status("BUILD")

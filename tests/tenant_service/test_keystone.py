@@ -1,4 +1,4 @@
-"""Both endpoints with a real Keystone (T12): roles, projects, forged headers, and revoked or expired tokens."""
+"""Both endpoints with a real Keystone: roles, projects, forged headers, and revoked or expired tokens."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_roles_and_projects_decide_access(keystone: peer.Keystone, tmp_path: Pat
 
 
 def test_tenants_use_their_own_tokens_while_operators_use_keystone(keystone: peer.Keystone, tmp_path: Path) -> None:
-    """T17: a tenant needs no user in Keystone, and each endpoint refuses the tokens of the other."""
+    """A tenant needs no user in Keystone, and each endpoint refuses the tokens of the other."""
     arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none", "--tenant-tokens")
     with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (endpoint, process):
         admin, public_port = Api(endpoint.port, keystone.issue_token()), read_public_port(process)
@@ -117,7 +117,7 @@ def create_user(keystone: peer.Keystone, name: str, project_id: str, role: str) 
 
 @pytest.mark.long
 def test_access_follows_the_project_the_policy_file_and_token_expiry(keystone: peer.Keystone, tmp_path: Path) -> None:
-    """T12: roles count on the listed projects, a tenant is only readable by its project, and tokens expire."""
+    """Roles count on the listed projects, a tenant is only readable by its project, and tokens expire."""
     blue_project, red_project = (
         create_keystone_entity(keystone, "project", "tenants-blue"),
         create_keystone_entity(keystone, "project", "tenants-red"),
@@ -182,7 +182,7 @@ def test_bad_tokens_are_rate_limited_but_good_ones_are_not(keystone: peer.Keysto
 
 @pytest.mark.long
 def test_each_endpoint_logs_in_as_its_own_user(keystone: peer.Keystone, tmp_path: Path) -> None:
-    """T12: the admin endpoint keeps working when the public endpoint's user is disabled."""
+    """The admin endpoint keeps working when the public endpoint's user is disabled."""
     service_project_id = create_keystone_entity(keystone, "project", "tenants-services")
     user_id = create_user(keystone, "tenants-public", service_project_id, "service")
     auth = {**yaml.safe_load(keystone.write_settings(tmp_path / "s.yaml").read_text())["login"]}

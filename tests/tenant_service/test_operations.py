@@ -64,7 +64,7 @@ def count_requests_by_tenant(service: Service) -> Counter[str]:
 
 @pytest.mark.slow
 def test_usage_metrics_cover_all_workers_and_limit_the_tenant_labels(service: Service) -> None:
-    """Tenants beyond the limit of labels are counted together (T14)."""
+    """Tenants beyond the limit of labels are counted together."""
     unlabeled_tenants = ["d", "e"]
     for tenant in unlabeled_tenants:
         assert service.admin.put(url_for(tenant)).status == 201
@@ -94,7 +94,7 @@ def test_metrics_report_request_counts_durations_and_outbox_size(service: Servic
 
 
 def test_metrics_token_can_only_read_metrics(service: Service) -> None:
-    """The token is accepted in either header, but only for /metrics on the admin endpoint (T12)."""
+    """The token is accepted in either header, but only for /metrics on the admin endpoint."""
     api = service.admin
     for url in ("/v1.0", "/audit", "/v1.0/a", "/v1.0/a/audit", "/v1.0/a/action/move?dest=b"):
         assert api.get(url, f"X-Auth-Token: {METRICS_TOKEN}").status in (401, 403)
@@ -139,7 +139,7 @@ def test_bad_tokens_are_rate_limited_on_both_endpoints(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_json_log_names_request_and_tenant_but_no_secret(tmp_path: Path) -> None:
-    """Every line is JSON, and an expected 503 has no traceback (T14)."""
+    """Every line is JSON, and an expected 503 has no traceback."""
     arguments = ("--log-format", "json", "--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
     with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         assert api.put("/v1.0/%E2%88%91").status == 201
@@ -161,7 +161,7 @@ def test_json_log_names_request_and_tenant_but_no_secret(tmp_path: Path) -> None
 
 @pytest.mark.slow
 def test_keystone_outage_gives_503_and_is_logged_with_the_request(tmp_path: Path) -> None:
-    """T12, T14: lines from libraries name the request and tenant too, and lines outside a request do not."""
+    """Lines from libraries name the request and tenant too, and lines outside a request do not."""
     environ = Keystone("http://127.0.0.1:1/v3", tmp_path).environ
     arguments = ("--auth", "keystone", "--drivers", "none", "--workers", "1")
     with run_tenant_service(tmp_path / "state", *arguments, **environ) as (api, process):
@@ -174,7 +174,7 @@ def test_keystone_outage_gives_503_and_is_logged_with_the_request(tmp_path: Path
         assert {api.send_raw(head.format("").encode()).status for _ in range(40)} == {503}
         process.terminate()
         _, log = process.communicate(timeout=30)
-    assert 0 < log.count("because Keystone is unavailable") < 40, "anyone can cause these lines (R5)"
+    assert 0 < log.count("because Keystone is unavailable") < 40, "anyone can cause these lines"
     assert "Traceback" not in log
     messages = re.findall("^[A-Z]+ (.*)", log, re.MULTILINE)
     request_prefix = f"{response.headers['x-openstack-request-id']} tenant 'a \\u2211' "

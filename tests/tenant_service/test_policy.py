@@ -1,4 +1,4 @@
-"""The policy (T12): its defaults, the operator's file, and the validation of that file."""
+"""The policy: its defaults, the operator's file, and the validation of that file."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_role_that_would_change_the_meaning_of_a_rule_is_rejected(role: str) -> 
 
 @pytest.mark.parametrize("rule", ConfigDBRule)
 def test_configdb_rule_cannot_be_opened_to_a_tenant(tmp_path: Path, rule: str) -> None:
-    """T16: the ConfigDB API cannot scope a request to a tenant, so the service must not start."""
+    """The ConfigDB API cannot scope a request to a tenant, so the service must not start."""
     for check in ("rule:own_tenant", "rule:public:get", "True:%(own)s"):
         with pytest.raises(SettingsError, match=f"line 2: rule '{rule}' depends on 'own_tenant'"):
             create_policy(write_policy(tmp_path, f'"x": "@"\n"{rule}": "rule:operator or {check}"\n'))

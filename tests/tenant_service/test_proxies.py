@@ -1,4 +1,4 @@
-"""The service behind real nginx and HAProxy, configured as the documentation shows (T1, T10, T11)."""
+"""The service behind real nginx and HAProxy, configured as the documentation shows."""
 
 from __future__ import annotations
 
@@ -247,7 +247,7 @@ def test_slow_clients_do_not_block_others(api: Api) -> None:
 def test_endpoints_stay_separate_and_client_address_cannot_be_forged(
     service: Service, api: Api, proxy: proxies.Proxy
 ) -> None:
-    """The audit trail ignores a client's X-Forwarded-For, and each port accepts only its own tokens (T12, T15)."""
+    """The audit trail ignores a client's X-Forwarded-For, and each port accepts only its own tokens."""
     tenant = f"known {next(NUMBERS)}"
     assert api.put(url_for(tenant), "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Port: 1").status == 201
     entry = api.get(f"{url_for(tenant)}/audit").json["entries"][0]

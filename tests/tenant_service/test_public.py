@@ -1,4 +1,4 @@
-"""The public endpoint (T12): read-only, limited to the caller's tenant, and silent about all others."""
+"""The public endpoint: read-only, limited to the caller's tenant, and silent about all others."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def test_user_of_a_deleted_tenant_gets_410(service: Service) -> None:
 
 
 def test_usage_log_names_the_tenant_of_rejected_requests_too(service: Service) -> None:
-    """A request is charged to the tenant in its URL, whatever the response (T14)."""
+    """A request is charged to the tenant in its URL, whatever the response."""
     api, log_path = service.admin, service.state.parent / "usage.log"
     api.put("/v1.0/%2E%2E")
     api.get("/v1.0/a%20b")

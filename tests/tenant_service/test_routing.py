@@ -1,4 +1,4 @@
-"""Matching raw request targets to routes (T1): valid IDs round-trip, and invalid ones never reach another tenant."""
+"""Matching raw request targets to routes: valid IDs round-trip, and invalid ones never reach another tenant."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_each_route_is_declared_once_and_is_reachable() -> None:
 
 
 def test_public_endpoint_can_only_read() -> None:
-    """Only the routes for signing in and out accept another method than GET (T12)."""
+    """Only the routes for signing in and out accept another method than GET."""
     writable_paths = {route.path for route in ROUTES if route.is_public and route.method != "GET"}
     assert writable_paths == {"/status/sign-in", "/status/sign-out"}
 

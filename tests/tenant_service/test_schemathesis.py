@@ -1,4 +1,4 @@
-"""Fuzz both endpoints with schemathesis, using the OpenAPI documents that they serve (T13)."""
+"""Fuzz both endpoints with schemathesis, using the OpenAPI documents that they serve."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_responses_match_the_openapi_document(tmp_path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.needs("schemathesis")
 def test_routes_for_tools_match_the_openapi_document(cli: CommandLine, tmp_path: Path) -> None:
-    """U46. The URL is fixed, so that the requests reach the rules and the nodes of a synced cloud."""
+    """The URL is fixed, so that the requests reach the rules and the nodes of a synced cloud."""
     assert cli("sync", "--from", ROOT / "examples/small-cloud").code == 0
     paths = ("--include-path-regex", "^/environments/[^/]+/(rules|nodes$)")
     with run_service(cli.state, "--drivers", "none") as service:

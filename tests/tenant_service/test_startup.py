@@ -1,4 +1,4 @@
-"""The checks before the service listens (T1, T12), its self-check, and its shutdown."""
+"""The checks before the service listens, its self-check, and its shutdown."""
 
 from __future__ import annotations
 

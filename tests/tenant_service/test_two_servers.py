@@ -1,4 +1,4 @@
-"""Two servers with real HAProxy and PostgreSQL, set up as the services guide describes (R9)."""
+"""Two servers with real HAProxy and PostgreSQL, set up as the services guide describes."""
 
 from __future__ import annotations
 

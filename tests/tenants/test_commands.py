@@ -196,7 +196,7 @@ def test_purge_asks_for_confirmation_if_the_clock_jumped(state: SyncedState, mon
 
 
 def test_replaced_token_never_comes_back(state: SyncedState) -> None:
-    """T16. The token of a deleted tenant can be replaced too, because it works again after a recovery."""
+    """The token of a deleted tenant can be replaced too, because it works again after a recovery."""
     first_token, other_token = state.run("token", "a").out, state.run("token", "b").out
     second_token = state.run("token", "a", "--replace").out
     state.run("delete", "a")

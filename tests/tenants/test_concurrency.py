@@ -1,4 +1,4 @@
-"""Concurrent changes on both databases (T4, T5, T7, T11): one wins, and nothing is lost or duplicated."""
+"""Concurrent changes on both databases: one wins, and nothing is lost or duplicated."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The data in ConfigDB is part of the state that a conditional move checks (T10, T11)."""
+"""The data in ConfigDB is part of the state that a conditional move checks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A driver's status reaches the parents of a resource, and lasts only while the driver reports it (S1, S6, S7)."""
+"""A driver's status reaches the parents of a resource, and lasts only while the driver reports it."""
 
 from __future__ import annotations
 
@@ -203,7 +203,7 @@ def test_tenant_follows_an_environment_through_other_runs_and_moves(
 def test_environment_that_a_driver_reports_as_build_cannot_be_moved(
     registry: Registry, chain: DriverChain, driver: FlagDriver
 ) -> None:
-    """A move of all that the tenant owns fails too, but its other environment can be moved (T7, T8)."""
+    """A move of all that the tenant owns fails too, but its other environment can be moved."""
     driver.flags[ENVIRONMENT] = Status.BUILD
     chain.refresh(ENVIRONMENT)
     for path in (ENVIRONMENT, TENANT):

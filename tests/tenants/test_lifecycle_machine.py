@@ -1,4 +1,4 @@
-"""A state machine that compares the registry with a model of each resource's full history (T2-T8, S1)."""
+"""A state machine that compares the registry with a model of each resource's full history."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ConfigDB catches up with the registry (T5, T7, T8), even after an outage or a SIGKILL at any step."""
+"""ConfigDB catches up with the registry, even after an outage or a SIGKILL at any step."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_purge_keeps_a_definition_of_the_same_name_in_another_environment(state:
 def test_purge_keeps_a_component_that_gained_a_definition_meanwhile(
     state: SyncedState, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """T5: a new tenant with the same ID may already be creating data sources."""
+    """A new tenant with the same ID may already be creating data sources."""
     delete_empty_component = ConfigDBClient.delete_empty_component
 
     def add_definition_then_delete(client: ConfigDBClient, component_id: int) -> bool:
@@ -149,7 +149,7 @@ def test_service_purges_expired_tenants(state: SyncedState) -> None:
 
 @pytest.mark.slow
 def test_service_serves_stored_state_while_configdb_is_down(state: SyncedState) -> None:
-    """T2: reads give 203, and a move is refused because ConfigDB might not support it."""
+    """Reads give 203, and a move is refused because ConfigDB might not support it."""
     arguments = ("--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
     with run_tenant_service(state.path, *arguments) as (api, _):
         response = api.get(url_for("a"))

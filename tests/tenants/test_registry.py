@@ -30,7 +30,7 @@ def create_tenants(registry: Registry, *tenant_ids: str) -> None:
 
 
 def test_status_is_a_nullable_enum(registry: Registry) -> None:
-    """Tenants, environments and data sources all store their status in the same kind of column (S5)."""
+    """Tenants, environments and data sources all store their status in the same kind of column."""
     with registry.database.connect() as connection:
         for table in ("tenants", "tenant_holdings", "tenant_resources"):
             columns = {column["name"]: column for column in sa.inspect(connection).get_columns(table)}
@@ -81,7 +81,7 @@ def test_move_of_several_paths_is_atomic(registry: Registry) -> None:
 
 
 def test_purge_deletes_the_former_owners(registry: Registry) -> None:
-    """T5: the table has no foreign keys that would cascade."""
+    """The table has no foreign keys that would cascade."""
     create_tenants(registry, "a", "b", "c")
     registry.register(CHANGE_INFO, "a", 7, {"first": None, "second": None})
     registry.move(CHANGE_INFO, [ResourcePath("a", 7, "first")], "b")
@@ -100,7 +100,7 @@ def test_purge_deletes_the_former_owners(registry: Registry) -> None:
 
 
 def test_old_paths_of_all_former_owners_redirect_to_the_current_owner(registry: Registry) -> None:
-    """T7: this includes a tenant that got the data source back in between."""
+    """This includes a tenant that got the data source back in between."""
     create_tenants(registry, "a", "b", "c")
     registry.register(CHANGE_INFO, "a", 7, {"first": None})
     registry.move(CHANGE_INFO, [ResourcePath("a")], "b")
@@ -114,7 +114,7 @@ def test_old_paths_of_all_former_owners_redirect_to_the_current_owner(registry: 
 
 
 def test_slow_clock_does_not_shorten_retention(registry: Registry) -> None:
-    """The retention period counts from the newest audit entry if the deleting process's clock is behind (T5)."""
+    """The retention period counts from the newest audit entry if the deleting process's clock is behind."""
     now = 1_800_000_000_000_000
     registry.create(ChangeInfo("ann", "test", "req-1", now), "a")
     registry.mark_deleted(ChangeInfo("ann", "test", "req-2", 1_000_000), "a", MONTH)
@@ -123,7 +123,7 @@ def test_slow_clock_does_not_shorten_retention(registry: Registry) -> None:
 
 
 def test_purge_delay_restarts_when_the_clock_is_corrected() -> None:
-    """T5: a service may start before its machine's clock is set."""
+    """A service may start before its machine's clock is set."""
     clock = ManualClock()
     delay, retentions = PurgeDelay(clock), {"a": MONTH}
     for _ in range(5):

@@ -1,4 +1,4 @@
-"""Status (S1-S7): aggregation, the order of drivers, throttling, and drivers that fail or hang."""
+"""Status: aggregation, the order of drivers, throttling, and drivers that fail or hang."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def raise_unavailable(*_: object) -> NoReturn:
 
 
 def test_aggregate_status_prefers_error_then_build() -> None:
-    """Any ERROR outweighs BUILD, which outweighs ACTIVE (S1)."""
+    """Any ERROR outweighs BUILD, which outweighs ACTIVE."""
     assert StatusCounts(size=3, active=1, build=1, error=1).status is Status.ERROR
     assert StatusCounts(size=3, active=2, build=1).status is Status.BUILD
     assert StatusCounts(size=3, active=1).status is Status.ACTIVE
@@ -74,7 +74,7 @@ def test_aggregate_status_prefers_error_then_build() -> None:
 
 
 def test_every_status_transition_is_allowed(registry: Registry) -> None:
-    """A data source can change from any status to any other, and its tenant follows (S2)."""
+    """A data source can change from any status to any other, and its tenant follows."""
     for transition in itertools.product([None, *Status], repeat=2):
         for status in transition:
             registry.set_status(create_change_info(), 1, {"astute": (status, None)})
@@ -82,7 +82,7 @@ def test_every_status_transition_is_allowed(registry: Registry) -> None:
 
 
 def test_long_details_are_truncated(registry: Registry) -> None:
-    """Details are limited to 4096 characters, and cannot contain NUL (S3)."""
+    """Details are limited to 4096 characters, and cannot contain NUL."""
     registry.set_status(create_change_info(), 1, {"astute": (Status.ERROR, "\U0001f600" * 5000)})
     details = str(registry.get_data_source(PATH).details)
     assert len(details) == 4096
@@ -92,7 +92,7 @@ def test_long_details_are_truncated(registry: Registry) -> None:
 
 
 def test_each_driver_receives_the_previous_result(registry: Registry) -> None:
-    """The first driver receives the stored status, and the last one's result is stored (S6)."""
+    """The first driver receives the stored status, and the last one's result is stored."""
     registry.set_status(create_change_info(), 1, {"astute": (Status.BUILD, "x")}, "req-1")
     first_driver = RecordingDriver(lambda context: context.with_status(Status.ACTIVE, "first"))
     second_driver = RecordingDriver(lambda context: context.with_status(context.status, f"{context.details}, second"))
@@ -104,7 +104,7 @@ def test_each_driver_receives_the_previous_result(registry: Registry) -> None:
 
 
 def test_unchanged_status_is_not_written(registry: Registry) -> None:
-    """A poll that confirms the stored status leaves the rows and their versions as they are (S7)."""
+    """A poll that confirms the stored status leaves the rows and their versions as they are."""
     registry.set_status(create_change_info(), 1, {"astute": (Status.ACTIVE, "x")})
     rows = (registry.get_data_source(PATH), registry.get_tenant("a"))
     assert create_chain(registry, RecordingDriver()).refresh(PATH)
@@ -112,7 +112,7 @@ def test_unchanged_status_is_not_written(registry: Registry) -> None:
 
 
 def test_new_environment_status_increases_the_tenants_version(registry: Registry) -> None:
-    """A tenant's ETag is computed from its version, and its representation lists its environments (T2)."""
+    """A tenant's ETag is computed from its version, and its representation lists its environments."""
     driver = RecordingDriver()
     driver.get_environment_status = lambda context: context.with_status(Status.ERROR)  # type: ignore[method-assign]
     old_version = registry.get_tenant("a").version
@@ -122,7 +122,7 @@ def test_new_environment_status_increases_the_tenants_version(registry: Registry
 
 
 def test_all_processes_share_one_poll_per_max_age(registry: Registry) -> None:
-    """Several processes share one poll interval through the database (S6). Each chain represents one process."""
+    """Several processes share one poll interval through the database. Each chain represents one process."""
     clock, driver = ManualClock(100_000), RecordingDriver()
     chains = [create_chain(registry, driver, clock=clock, max_age=60) for _ in range(3)]
 
@@ -147,7 +147,7 @@ def test_all_processes_share_one_poll_per_max_age(registry: Registry) -> None:
 
 
 def test_all_processes_report_a_failed_poll(registry: Registry) -> None:
-    """After a failed poll, every process reports the status as possibly stale until the next poll (T2)."""
+    """After a failed poll, every process reports the status as possibly stale until the next poll."""
     clock, failing_driver = ManualClock(100_000), RecordingDriver(raise_unavailable, local=False)
     failing_chain = create_chain(registry, failing_driver, clock=clock, max_age=60)
     working_chain = create_chain(registry, RecordingDriver(local=False), clock=clock, max_age=60)
@@ -177,7 +177,7 @@ def test_throttle_ignores_missing_paths_and_prunes_old_rows(registry: Registry) 
 
 
 def test_failing_and_hanging_drivers_are_counted_and_suspended(registry: Registry) -> None:
-    """S7: the stored status is kept."""
+    """The stored status is kept."""
     release = threading.Event()
 
     def hang(context: StatusContext) -> StatusContext:
@@ -206,7 +206,7 @@ def test_status_reported_during_a_poll_is_not_overwritten(registry: Registry) ->
 
 
 def test_driver_thread_logs_for_the_current_request(registry: Registry) -> None:
-    """A driver's thread inherits the request context, so its log lines name the request and the tenant (T14)."""
+    """A driver's thread inherits the request context, so its log lines name the request and the tenant."""
     request = LoggedRequest("req-1", "a")
     driver = RecordingDriver(lambda context: context.with_status(None, repr(CURRENT_REQUEST.get())))
     token = CURRENT_REQUEST.set(request)

@@ -1,4 +1,4 @@
-"""Third-party status drivers: the documented example works, and failures are reported (R6, S6, S7)."""
+"""Third-party status drivers: the documented example works, and failures are reported."""
 
 from __future__ import annotations
 

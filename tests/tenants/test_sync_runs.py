@@ -1,4 +1,4 @@
-"""How sync runs use the registry (T7, S8): owners, status, and the data sources of deleted tenants."""
+"""How sync runs use the registry: owners, status, and the data sources of deleted tenants."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def test_sync_skips_the_data_sources_of_a_deleted_tenant_and_reports_failure(
 
 
 def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud_dir: Path, registry: Registry) -> None:
-    """After a purge, the next sync removes the tenant's overrides from the nodes and uses ``--tenant`` again (T5)."""
+    """After a purge, the next sync removes the tenant's overrides from the nodes and uses ``--tenant`` again."""
     assert sync(cli, cloud_dir, "--tenant", "a") == 0
     assert set_override(cli, "astute", "debug=true") == 0
     assert sync(cli, cloud_dir) == 0
@@ -129,7 +129,7 @@ def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud_dir: Path, r
 def test_status_changes_from_build_to_error_after_a_run_is_killed(
     cli: CommandLine, cloud_dir: Path, registry: Registry
 ) -> None:
-    """The service notices that the run has died, and the next sync clears the error (S8)."""
+    """The service notices that the run has died, and the next sync clears the error."""
     assert sync(cli, cloud_dir) == 0
     file = cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml"
     file.write_text(file.read_text() + "fresh: 1\n")

@@ -1,4 +1,4 @@
-"""F11: naming a tenant for an environment that has another owner is never ignored silently."""
+"""Naming a tenant for an environment that has another owner is never ignored silently."""
 
 from __future__ import annotations
 

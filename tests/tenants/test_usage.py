@@ -1,4 +1,4 @@
-"""Summing the usage log for charge-back (T14)."""
+"""Summing the usage log for charge-back."""
 
 from __future__ import annotations
 

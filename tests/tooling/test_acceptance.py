@@ -1,4 +1,4 @@
-"""F6: ``script/acceptance`` passes on a master where the plugin works, and only there.
+"""``script/acceptance`` passes on a master where the plugin works, and only there.
 
 The nodes, the bus, ``mco`` and ``configdb-sync`` are real. Nailgun is the fake. Its tasks, Nova and the init
 systems are stand-ins.
@@ -433,7 +433,7 @@ def test_failed_command_shows_the_problems_of_its_report_but_no_data() -> None:
 
 @pytest.mark.needs("node-ruby")
 def test_address_of_digits_stays_text_on_an_old_ruby(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """YAML-01: Nailgun does not quote such an address if it begins with a zero, as those of VirtualBox do."""
+    """Nailgun does not quote such an address if it begins with a zero, as those of VirtualBox do."""
 
     def run_on_node(_master: object, _node: object, *arguments: str) -> str:
         command = [argument.replace("/etc/hiera", str(tmp_path)) for argument in arguments]

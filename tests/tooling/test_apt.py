@@ -1,4 +1,4 @@
-"""F9: the scripts wait for a lock of apt and find Debian's mirror. This is the real apt, with private directories."""
+"""The scripts wait for a lock of apt and find Debian's mirror. This is the real apt, with private directories."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_mirror_is_the_source_that_serves_debian_whatever_its_name(
 
 
 def test_ctrl_c_waits_for_an_installation_that_goes_on(tmp_path: Path) -> None:
-    """F11. This apt-get is a stand-in that ignores the signal, as the real one does while dpkg runs."""
+    """This apt-get is a stand-in that ignores the signal, as the real one does while dpkg runs."""
     script = "#!/bin/sh\ntrap '' INT\ntouch started\nuntil [ -e interrupted ]; do sleep 0.1; done\nsleep 1\ntouch ended"
     (tmp_path / "apt-get").write_text(script)
     (tmp_path / "apt-get").chmod(0o755)

@@ -273,7 +273,7 @@ def test_existing_environment_works_in_a_read_only_checkout(
 @pytest.mark.needs("root")
 @pytest.mark.parametrize(("sudo_uid", "expected_uid"), [("4711", 4711), ("4712", 0), ("", 0)])
 def test_only_the_owner_who_used_sudo_gets_roots_files(tmp_path: Path, sudo_uid: str, expected_uid: int) -> None:
-    """F11: ``sudo script/lab`` must leave the checkout usable, even if the script fails."""
+    """``sudo script/lab`` must leave the checkout usable, even if the script fails."""
     project, outside = tmp_path / "project", tmp_path / "outside"
     shutil.copytree(ROOT / "script", project / "script")
     outside.touch()

@@ -129,13 +129,13 @@ def assert_demo_is_accurate(cli: CommandLine, source: Path, temp_dir: Path, *opt
     ],
 )
 def test_demo_works_on_real_environments(cli: CommandLine, name: str, tmp_path: Path) -> None:
-    """U25, F11: on the files as they are stored, with YAML aliases, and with links that may have become text files."""
+    """On the files as they are stored, with YAML aliases, and with links that may have become text files."""
     assert_demo_is_accurate(cli, fixtures.require_data() / name, tmp_path / "scratch")
 
 
 @pytest.mark.slow
 def test_demo_resolves_absolute_links(cli: CommandLine, tmp_path: Path) -> None:
-    """U24: links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
+    """Links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
     for link in list(source.glob("node-*/etc/hiera/astute.yaml")):
         link.unlink()
@@ -172,7 +172,7 @@ TREES = {
 @pytest.mark.parametrize("name", TREES)
 @pytest.mark.sample("copy-of-a-secret", "hidden-*", "fuel-10-as-json")
 def test_demo_chooses_a_node_and_a_key_from_the_tree(cli: CommandLine, tmp_path: Path, name: str) -> None:
-    """F11: the demo needs no particular role, key or manifests."""
+    """The demo needs no particular role, key or manifests."""
     files, assignment = TREES[name]
     for address, text in files.items():
         node_id, _, data_source = address.partition("/")
@@ -189,7 +189,7 @@ def test_demo_chooses_a_node_and_a_key_from_the_tree(cli: CommandLine, tmp_path:
 @pytest.mark.slow
 @pytest.mark.parametrize("target", ["common", "override/common"])
 def test_demo_works_on_ordinary_puppet_data(cli: CommandLine, tmp_path: Path, target: str) -> None:
-    """F11: the hierarchy lacks ``astute``. The override goes into an existing file, or else into a new one."""
+    """The hierarchy lacks ``astute``. The override goes into an existing file, or else into a new one."""
     files = {
         "etc/hiera.yaml": HIERA_YAML.format(f"roles/web, {target}"),
         "etc/hiera/astute.yaml": IDS,
@@ -207,7 +207,7 @@ def test_demo_works_on_ordinary_puppet_data(cli: CommandLine, tmp_path: Path, ta
 
 @pytest.mark.slow
 def test_demo_says_how_to_upload_a_hierarchy_without_data_sources(cli: CommandLine, tmp_path: Path) -> None:
-    """F11: the advice can be followed."""
+    """The advice can be followed."""
     files = {"hiera.yaml": HIERA_YAML.format("global"), "hiera/astute.yaml": IDS, "hiera/global.yaml": "port: 80\n"}
     write_files(tmp_path / "cloud/node-5/etc", files)
     result = run_demo_in_process(cli, tmp_path, tmp_path / "cloud")
@@ -234,7 +234,7 @@ def assert_readme_example_works(copy: Path) -> None:
 
 @pytest.mark.slow
 def test_demo_matches_the_readme_and_keeps_a_usable_copy(tmp_path: Path) -> None:
-    """F11: the demo needs no other program, bypasses a proxy, and prints no token."""
+    """The demo needs no other program, bypasses a proxy, and prints no token."""
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **UNREACHABLE_PROXY)
     assert (process.returncode, process.stderr) == (0, ""), process.stdout + process.stderr
     assert list_demo_processes(tmp_path) == []
@@ -262,7 +262,7 @@ def test_demo_matches_the_readme_and_keeps_a_usable_copy(tmp_path: Path) -> None
     [signal.SIGTERM, *(pytest.param(number, marks=pytest.mark.long) for number in (signal.SIGINT, signal.SIGHUP))],
 )
 def test_interrupted_demo_leaves_nothing_behind(tmp_path: Path, number: signal.Signals) -> None:
-    """F11: the signal reaches only the demo, so the service does not stop unless the demo stops it."""
+    """The signal reaches only the demo, so the service does not stop unless the demo stops it."""
     # The tests may run in the background or under nohup, where the demo would inherit ignored signals.
     command = ["env", "--default-signal", f"TMPDIR={tmp_path}", sys.executable, demo.__file__]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
@@ -278,7 +278,7 @@ def test_interrupted_demo_leaves_nothing_behind(tmp_path: Path, number: signal.S
 
 @pytest.mark.slow
 def test_unexpected_answer_of_the_service_stops_the_demo(tmp_path: Path) -> None:
-    """F11: the demo checks the HTTP status and the resource status that it narrates."""
+    """The demo checks the HTTP status and the resource status that it narrates."""
     session = demo.Session(tmp_path, Console(), None)
     with session.serve_tenants() as (operator, _):
         with pytest.raises(demo.DemoError, match="201 instead of 200"):
@@ -289,7 +289,7 @@ def test_unexpected_answer_of_the_service_stops_the_demo(tmp_path: Path) -> None
 
 @pytest.mark.slow
 def test_service_that_cannot_start_is_reported_with_its_reason(tmp_path: Path) -> None:
-    """F11: the demo must not wait for an address that never comes."""
+    """The demo must not wait for an address that never comes."""
     session = demo.Session(tmp_path, Console(), None)
     (tmp_path / "settings.yaml").write_text("{")
     with pytest.raises(demo.DemoError, match=r"(?s)did not start: .*settings\.yaml"), session.serve_tenants():

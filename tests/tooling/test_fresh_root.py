@@ -1,4 +1,4 @@
-"""F9: ``script/fresh`` installs what the README asks for, and fails if a command does. CI runs the script itself."""
+"""``script/fresh`` installs what the README asks for, and fails if a command does. CI runs the script itself."""
 
 from __future__ import annotations
 

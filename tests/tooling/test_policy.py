@@ -73,7 +73,7 @@ def test_second_installation_waits_for_the_first(policy_file: Path) -> None:
 
 
 def test_installation_leaves_no_new_peer_enabled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """F11: the machine's own services stay enabled, even if a peer has the same name."""
+    """The machine's own services stay enabled, even if a peer has the same name."""
 
     def enable(*names: str) -> None:
         for name in names:

@@ -64,7 +64,7 @@ def test_each_reason_is_shown_once_with_its_count(project: pytest.Pytester) -> N
 @pytest.mark.slow
 @pytest.mark.parametrize("condition", ["not-debian", "no-root"])
 def test_a_skip_that_is_not_allowed_fails_ci(project: pytest.Pytester, condition: str) -> None:
-    """F9: the first condition does not hold. The second one does, but a fast test must not need root."""
+    """The first condition does not hold. The second one does, but a fast test must not need root."""
     result = run_pytest(project, f"no-root | * | no ruby*\n{condition} | * | no broker*", strict=True)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(["test_it.py::test_inside: no broker here (not allowed*", "FAILED: a skip*"])

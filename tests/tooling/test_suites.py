@@ -55,12 +55,12 @@ def test_slow_tests_and_those_with_needs_are_integration_tests(
     [([], ["a-1", "a-2", "b-2"]), (["--long"], ["a-1", "a-2", "b-1", "b-2"]), (["-m", "long"], ["b-1"])],
 )
 def test_cases_outside_the_sample_are_long(pytester: pytest.Pytester, options: list[str], cases: list[str]) -> None:
-    """F11: CI runs a sample of each sweep, and no case is lost."""
+    """CI runs a sample of each sweep, and no case is lost."""
     assert list_names(collect(pytester, SWEEP, *options)) == [f"test_sweep[{case}]" for case in cases]
 
 
 def test_sample_that_names_a_missing_case_is_an_error(pytester: pytest.Pytester) -> None:
-    """F11: renaming a case must not take it out of CI."""
+    """Renaming a case must not take it out of CI."""
     result = collect(pytester, SWEEP.replace("[1, 2]", "[1, 3]"))
     assert result.ret == pytest.ExitCode.INTERRUPTED
     assert "has no case 'b-2'" in result.stdout.str()

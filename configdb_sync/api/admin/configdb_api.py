@@ -1,4 +1,4 @@
-"""Enable or disable the APIs for tools and tenants on a Fuel master, and update Keystone to match (F7, U5, U46)."""
+"""Enable or disable the APIs for tools and tenants on a Fuel master, and update Keystone to match."""
 
 from __future__ import annotations
 

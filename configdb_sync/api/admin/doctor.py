@@ -1,4 +1,4 @@
-"""Run the ``operations.doctor`` checks on each configured system, such as Nailgun (U3, U8, R8, R9, U39, U42)."""
+"""Run the ``operations.doctor`` checks on each configured system, such as Nailgun."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Export an environment to a dump directory, and load a dump into ConfigDB.
 
-A dump can also be loaded into a ConfigDB that already contains override rules (U32).
+A dump can also be loaded into a ConfigDB that already contains override rules.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Remove the Hiera backend from nodes without running a deployment (U15)."""
+"""Remove the Hiera backend from nodes without running a deployment."""
 
 from __future__ import annotations
 

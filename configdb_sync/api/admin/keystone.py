@@ -1,4 +1,4 @@
-"""Register ConfigDB in Keystone's service catalog (U5)."""
+"""Register ConfigDB in Keystone's service catalog."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ class ServiceOptions:
 
     Attributes:
         operator_projects: The operators' Keystone projects, as a comma-separated list of IDs or names. Project names
-            are looked up in the Keystone domain that contains the service's own project (T16).
+            are looked up in the Keystone domain that contains the service's own project.
         refused_rate: The number of invalid tokens per second that one client address may send. The limit applies to all
             worker processes together.
     """
@@ -71,7 +71,7 @@ class ServiceOptions:
     def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
         """Create a ``Bulkhead``, which limits how many of an endpoint's threads may call Keystone concurrently.
 
-        The limit is one less than ``threads``, so that one thread remains free for other work when Keystone hangs (R4).
+        The limit is one less than ``threads``, so that one thread remains free for other work when Keystone hangs.
         With a single thread, the limit is 1.
         """
         return Bulkhead("Keystone", session.clock, max(1, self.threads - 1))
@@ -89,7 +89,7 @@ class ServiceOptions:
     def create_password_access(
         self, cloud: clouds.Cloud, session: Session, endpoint: str, bulkhead: Bulkhead
     ) -> Access:
-        """Like ``create_keystone_access``, but also accept the password of a user in the service's project (U46)."""
+        """Like ``create_keystone_access``, but also accept the password of a user in the service's project."""
 
         def log_in(username: str, password: str) -> str:
             with bulkhead.take_slot():
@@ -216,7 +216,7 @@ def _build_server_settings(
 
 
 def read_public_credentials(session: Session, options: Mapping[str, Any]) -> clouds.Cloud | None:
-    """Return the Keystone credentials for the tenant service's public endpoint (T17).
+    """Return the Keystone credentials for the tenant service's public endpoint.
 
     Args:
         options: The options of ``serve tenants``, keyed by their names in the settings file.

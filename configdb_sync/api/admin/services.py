@@ -1,4 +1,4 @@
-"""Configure the systemd services from the settings file, and enable or disable presets (U3).
+"""Configure the systemd services from the settings file, and enable or disable presets.
 
 A preset is a ready-made set of service settings for one feature, such as the status page.
 """

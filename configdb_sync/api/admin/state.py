@@ -1,4 +1,4 @@
-"""Locate an installation's files and databases for backup, restore and encryption (U18, U30)."""
+"""Locate an installation's files and databases for backup, restore and encryption."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Enable or disable the status page and the watcher on a Fuel master (F7).
+"""Enable or disable the status page and the watcher on a Fuel master.
 
 This module also maintains the links from the environment dashboards in the Fuel UI to the status page.
 """

@@ -1,4 +1,4 @@
-"""Connect a ConfigDB client to the embedded server, which runs in this process (U5)."""
+"""Connect a ConfigDB client to the embedded server, which runs in this process."""
 
 from __future__ import annotations
 

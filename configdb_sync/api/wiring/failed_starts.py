@@ -1,4 +1,4 @@
-"""Record the stages that fail before their sync starts, so that ``status`` can show the cause (U14, F8)."""
+"""Record the stages that fail before their sync starts, so that ``status`` can show the cause."""
 
 from __future__ import annotations
 

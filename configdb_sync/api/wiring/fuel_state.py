@@ -1,4 +1,4 @@
-"""Find out whether Fuel has deleted an environment, removed or erased nodes, or disabled the plugin (U29, U48)."""
+"""Find out whether Fuel has deleted an environment, removed or erased nodes, or disabled the plugin."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
     """Query Nailgun to find out whether an environment was deleted, and store the result.
 
-    If Nailgun is not configured or the request fails, the previously stored result is returned (R8). Raises
+    If Nailgun is not configured or the request fails, the previously stored result is returned. Raises
     ``StateError`` if the state database cannot be used.
     """
     with closing(session.open_database()) as database:
@@ -55,7 +55,7 @@ def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
 def check_nodes(session: Session, environment_id: int) -> None:
     """Fetch an environment's node list from Nailgun, and record which nodes have been removed or erased.
 
-    If Nailgun does not respond, nothing changes (R8).
+    If Nailgun does not respond, nothing changes.
     """
     with suppress(ConfigDBSyncError):
         if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
@@ -86,9 +86,9 @@ def _find_erased_ids(
 
 
 def check_plugin(session: Session, environment_id: int) -> None:
-    """Open a finding if the plugin is disabled in an environment that has overrides, and resolve it otherwise (U48).
+    """Open a finding if the plugin is disabled in an environment that has overrides, and resolve it otherwise.
 
-    If Nailgun does not respond, nothing changes (R8).
+    If Nailgun does not respond, nothing changes.
     """
     with suppress(ConfigDBSyncError), closing(session.open_database()) as database:
         # Disabling the plugin is a step of the uninstallation, once the removal of all overrides has been deployed.

@@ -1,4 +1,4 @@
-"""Resolve node names and roles to node IDs, for operations that contact the nodes (U25).
+"""Resolve node names and roles to node IDs, for operations that contact the nodes.
 
 This also works for nodes that have never been synced.
 """

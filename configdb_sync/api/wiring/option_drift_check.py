@@ -1,4 +1,4 @@
-"""Detect deployed service options that have changed on the nodes, and record findings for them (U38)."""
+"""Detect deployed service options that have changed on the nodes, and record findings for them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Inspect service options on the nodes, for the ``override``, ``lookup`` and ``deploy`` commands (U38).
+"""Inspect service options on the nodes, for the ``override``, ``lookup`` and ``deploy`` commands.
 
 Syncs do not use this module.
 """

@@ -1,4 +1,4 @@
-"""Update the status after overrides were changed by a machine that has its own state database (S8)."""
+"""Update the status after overrides were changed by a machine that has its own state database."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Load the node data for lookups, searches and comparisons, from ConfigDB or a directory (U24, U26, U38)."""
+"""Load the node data for lookups, searches and comparisons, from ConfigDB or a directory."""
 
 from __future__ import annotations
 

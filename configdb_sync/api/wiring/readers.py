@@ -1,4 +1,4 @@
-"""Load the reader map, which lists the Fuel tasks that may read each Hiera key (U33).
+"""Load the reader map, which lists the Fuel tasks that may read each Hiera key.
 
 This module supplies ``core.readers`` with the settings, the cache file and Nailgun's task list.
 """

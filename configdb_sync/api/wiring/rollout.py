@@ -1,4 +1,4 @@
-"""Assemble a rollout from a session's settings and clients, and plan or run it (U34)."""
+"""Assemble a rollout from a session's settings and clients, and plan or run it."""
 
 from __future__ import annotations
 

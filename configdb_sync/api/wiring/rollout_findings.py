@@ -1,4 +1,4 @@
-"""Maintain the findings about interrupted rollouts and skipped stages, and post them to the Fuel UI (U39, F10)."""
+"""Maintain the findings about interrupted rollouts and skipped stages, and post them to the Fuel UI."""
 
 from __future__ import annotations
 

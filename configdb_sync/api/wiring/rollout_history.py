@@ -1,4 +1,4 @@
-"""Keep the rollout history up to date in the ``pre`` stage, after a deployment and in ``watch`` (U39)."""
+"""Keep the rollout history up to date in the ``pre`` stage, after a deployment and in ``watch``."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def review_history(
 
 
 def forget_erased_nodes(session: Session, database: Database, environment_id: int) -> None:
-    """Delete the rollout history of erased nodes without contacting any node. Raises ``ConfigDBSyncError`` (U48)."""
+    """Delete the rollout history of erased nodes without contacting any node. Raises ``ConfigDBSyncError``."""
     if is_rollout_locked(database, session.state.path, environment_id, host=socket.gethostname(), clock=session.clock):
         return
     session = session.for_environment(environment_id, offline=True)

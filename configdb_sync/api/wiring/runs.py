@@ -1,4 +1,4 @@
-"""Assemble a sync run from a session's settings and clients, and execute it (U14, F5)."""
+"""Assemble a sync run from a session's settings and clients, and execute it."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def build_run_options(
 
 
 def limit_waits(settings: Settings, stage: Stage | None) -> Settings:
-    """Return the settings for a stage, with shorter default MCollective timeouts for the ``post`` stage (F10).
+    """Return the settings for a stage, with shorter default MCollective timeouts for the ``post`` stage.
 
     The ``post`` stage should not wait long for an unresponsive node. Waiting would delay other environments' tasks on
     the master. It would also gain little, because no task in the current deployment depends on the stage's result.
@@ -266,7 +266,7 @@ class SyncJob:
                 self._run_session.save_partial_report(self._progress.build_report())
 
     def finish(self, report: Report, source: str | Path) -> Report:
-        """Run the optional steps that follow a sync, and return the completed report. No error is raised (U44)."""
+        """Run the optional steps that follow a sync, and return the completed report. No error is raised."""
         steps = self.optional_steps
         # With an empty state directory, the owner is unknown until the sync has read it from ConfigDB.
         with steps.attempt(Step.WARNINGS):
@@ -317,14 +317,14 @@ class SyncJob:
             return tracker.summarize("the sync did not have enough time left to query Nailgun")
 
     def _report_missed_stages(self) -> None:
-        """At the end of a deployment, post a notification to the Fuel UI if Fuel skipped a stage (F10)."""
+        """At the end of a deployment, post a notification to the Fuel UI if Fuel skipped a stage."""
         if self._options.stage is Stage.POST and self.deadline.remaining_seconds >= _LINK_UPDATE_SECONDS:
             environment_id = self._options.environment
             if check_stages(self._session, environment_id):
                 notify_fuel(self._session, environment_id)
 
     def _report_unverified_changes(self, report: Report, source: str | Path) -> None:
-        """Notify the Fuel UI if Fuel is about to deploy changes that no rollout has verified (U42).
+        """Notify the Fuel UI if Fuel is about to deploy changes that no rollout has verified.
 
         This happens in the ``main`` stage, before Fuel's tasks run.
         """

@@ -1,4 +1,4 @@
-"""Hooks that the ConfigDB server calls when it handles requests from other tools (U17, U32).
+"""Hooks that the ConfigDB server calls when it handles requests from other tools.
 
 The hooks resolve node names, record writes in the history, and reapply the override rules.
 """
@@ -70,7 +70,7 @@ class SessionHooks:
         """Lock the environment while the ``with`` block writes a document, and then record the write.
 
         As with ``config override``, the write is added to the history, the rules are reapplied, and the same warnings
-        are reported (U47). Without the lock, the document could change while a stage is syncing the same node, which
+        are reported. Without the lock, the document could change while a stage is syncing the same node, which
         could make the stage fail. Raises ``RequestError`` on failure.
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:

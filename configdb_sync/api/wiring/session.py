@@ -1,4 +1,4 @@
-"""The ``Session`` class, which creates clients, database connections and keys from the settings (U3, U5)."""
+"""The ``Session`` class, which creates clients, database connections and keys from the settings."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ class Session:
             stored.
         nailgun_timeout: A ``threading.Event`` that is shared by all Nailgun clients during a stage. After one request
             has timed out, the event is set and all the clients stop sending requests, so that the stage does not wait
-            for Nailgun again (F8). Outside a stage, this attribute is None.
+            for Nailgun again. Outside a stage, this attribute is None.
     """
 
     settings: Settings
@@ -122,7 +122,7 @@ class Session:
         return open_state(self._locate_state())
 
     def require_state(self, *, uses_configdb: bool) -> None:
-        """Raise ``StateError`` if a command needs data from a state directory that does not exist (R8).
+        """Raise ``StateError`` if a command needs data from a state directory that does not exist.
 
         The purpose of this check is to catch a mistyped ``state`` setting, so it is skipped for the default directory.
         It is also skipped if the data is stored elsewhere, such as in PostgreSQL.
@@ -255,7 +255,7 @@ class Session:
     def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
         """Yield a client for the configured ConfigDB.
 
-        The client records this session's run ID and author with every write (U17). ``policy`` replaces the default
+        The client records this session's run ID and author with every write. ``policy`` replaces the default
         retry policy.
         """
         if self.shared_client is not None:
@@ -293,7 +293,7 @@ class Session:
         return MASTER.list_node_ids(environment_id)
 
     def get_default_trust(self, url: str) -> Trust:
-        """Return how to verify the TLS certificate of a server for which no CA file is configured (U12).
+        """Return how to verify the TLS certificate of a server for which no CA file is configured.
 
         The Fuel master's web server is verified in the same way as Nailgun. Other servers are verified with the
         system's CA certificates.

@@ -254,8 +254,8 @@ def open_source(
 ) -> Iterator[NodeSource]:
     """Open a source (``mcollective``, ``nailgun`` or a directory), and yield the environment's nodes.
 
-    If Nailgun is configured, it provides the node list (U4). If Nailgun fails during a stage, the stage continues
-    without it, because a stage needs only the nodes' files (F7, F8).
+    If Nailgun is configured, it provides the node list. If Nailgun fails during a stage, the stage continues
+    without it, because a stage needs only the nodes' files.
 
     Raises:
         SettingsError: The source or its settings are invalid.

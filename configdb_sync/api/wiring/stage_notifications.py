@@ -1,4 +1,4 @@
-"""Notify the Fuel UI when a Fuel deployment applies unverified changes to existing nodes (U42).
+"""Notify the Fuel UI when a Fuel deployment applies unverified changes to existing nodes.
 
 A change is unverified if no rollout (``configdb-sync deploy``) has checked it.
 """

@@ -1,4 +1,4 @@
-"""Update the stored status after an operation has learned something about an environment (S8)."""
+"""Update the stored status after an operation has learned something about an environment."""
 
 from __future__ import annotations
 

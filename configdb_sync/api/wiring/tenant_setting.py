@@ -1,4 +1,4 @@
-"""Report when the ``tenant`` setting has no effect because the environment already has an owner (F11)."""
+"""Report when the ``tenant`` setting has no effect because the environment already has an owner."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Connect the deployment tracker to a session's state database, Nailgun client and findings (U34).
+"""Connect the deployment tracker to a session's state database, Nailgun client and findings.
 
 The deployment tracker records which overridden keys have been deployed on each node.
 """
@@ -95,7 +95,7 @@ def track_changes(
 
 
 def track_replaced_files(session: Session, environment_id: int, files: Collection[tuple[str | None, str]]) -> None:
-    """Record that a dump has replaced the data of these ``(node ID, data source)`` (S8). A failure is only logged."""
+    """Record that a dump has replaced the data of these ``(node ID, data source)``. A failure is only logged."""
     with OptionalSteps().attempt(Step.STATUS), closing(session.open_database()) as database:
         record_edited_values(FindingStore(database, session.clock), environment_id, files)
         store_status(session, database, environment_id)

@@ -206,7 +206,7 @@ _ACTIVE_CACHE: ContextVar[LargeBlockCache | None] = ContextVar("large_block_cach
 
 
 def cache_large_blocks(function: Callable[[*Inputs], T]) -> Callable[[*Inputs], T]:
-    """Decorate a pure function so that a sync calls it once per large block instead of once per node (U13).
+    """Decorate a pure function so that a sync calls it once per large block instead of once per node.
 
     A result is cached only if a ``LargeBlockCache`` is active and at least one argument satisfies ``is_large``. Callers
     must not modify the result.
@@ -235,7 +235,7 @@ def dump_member(key: str, block: Serializable) -> str:
 
 
 def compress_parts(parts: Sequence[str]) -> bytes:
-    """Compress one or more ASCII texts into a single zlib stream, caching the result for large parts (U13).
+    """Compress one or more ASCII texts into a single zlib stream, caching the result for large parts.
 
     >>> zlib.decompress(compress_parts(["a", "b"]))
     b'ab'

@@ -1,4 +1,4 @@
-"""Checksums that detect modified or incomplete JSON objects in storage (R8).
+"""Checksums that detect modified or incomplete JSON objects in storage.
 
 Schema validation is not sufficient, because it cannot distinguish a deleted entry from an entry that never existed.
 """

@@ -1,4 +1,4 @@
-"""Named steps at which a test can kill or suspend this process, to simulate a power failure (U18).
+"""Named steps at which a test can kill or suspend this process, to simulate a power failure.
 
 With ``CONFIGDB_SYNC_FAILPOINT=NAME[:COUNT[:SIGNAL]]``, the process sends itself SIGNAL (``KILL`` by default, or
 ``STOP``) when it reaches the step NAME for the COUNT-th time (default 1). Without the variable, failpoints do nothing.

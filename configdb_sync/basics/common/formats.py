@@ -1,4 +1,4 @@
-"""Version numbers of the formats that configdb-sync stores (R8).
+"""Version numbers of the formats that configdb-sync stores.
 
 ``docs/design/storage.md`` describes each format. When you change a released format, increment its version and keep
 support for reading all released versions.

@@ -70,7 +70,7 @@ def _parse_finite_float(text: str) -> float:
 
 
 class DuplicateJsonKeyError(ValueError):
-    """Raised when a JSON object contains a duplicate key (R7). The message omits the key, which may be a secret."""
+    """Raised when a JSON object contains a duplicate key. The message omits the key, which may be a secret."""
 
     def __init__(self, key: str) -> None:
         super().__init__("an object has a duplicate key")
@@ -237,7 +237,7 @@ def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
 
 @dataclass(eq=False)
 class DamagedValueError(DamagedStateError, ValueError):
-    """A stored value does not match its checksum (R8)."""
+    """A stored value does not match its checksum."""
 
     message: str = "a database contains a damaged value"
     hint: str = "run `configdb-sync doctor` to find the damaged value, and restore a backup"

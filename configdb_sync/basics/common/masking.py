@@ -1,4 +1,4 @@
-"""Masking of secrets in a cloud's settings (U3, U20, YAML-20).
+"""Masking of secrets in a cloud's settings.
 
 A secret is displayed as a placeholder that contains a short HMAC, computed with a key from the state directory. Equal
 secrets have equal placeholders, but a secret cannot be guessed from its placeholder without the key.
@@ -78,7 +78,7 @@ def iter_mask_pointers(value: Json, pointer: str = "") -> Iterator[str]:
 
 
 def erase_digests(value: Json) -> Json:
-    """Replace the placeholders in a masked value with placeholders that do not depend on the secrets (T17).
+    """Replace the placeholders in a masked value with placeholders that do not depend on the secrets.
 
     Normally, equal secrets have equal placeholders, so a user who knows one password could see where else it is used.
     This function turns every masked value into ``<masked 00000000>``. The keys of a mapping must remain unique, so a

@@ -19,14 +19,14 @@ CONFIGURATION_KEY = "configuration"
 """The Hiera key that holds service options, as ``configuration.<resource type>.<title>.<parameter>``."""
 
 BOOKKEEPING_DATA_SOURCE = "bookkeeping"
-"""The reserved data source in which configdb-sync stores its internal documents (U18).
+"""The reserved data source in which configdb-sync stores its internal documents.
 
 It holds the rules, each node's list of rendered blocks (its *ledger*), the node index and the sync record digests. It
 does not correspond to a file or belong to a tenant.
 """
 
 HISTORY_DATA_SOURCE = "bookkeeping-history"
-"""The reserved data source that holds an environment's older changes (U17). See ``core.overrides.archive``."""
+"""The reserved data source that holds an environment's older changes. See ``core.overrides.archive``."""
 
 INTERNAL_DATA_SOURCES = frozenset({BOOKKEEPING_DATA_SOURCE, HISTORY_DATA_SOURCE})
 
@@ -37,10 +37,10 @@ RENDERED_HEADER = "X-Configdb-Rendered"
 """A request header for the embedded server. If set to ``include``, blocks rendered from rules are included."""
 
 PURGE_COMMENT = "rules of a purged tenant erased"
-"""A write to an internal data source with this comment makes the embedded server delete earlier versions (T5)."""
+"""A write to an internal data source with this comment makes the embedded server delete earlier versions."""
 
 HIERARCHY_KEY = "/hierarchy"
-"""The key that holds the Hiera hierarchy in a node's bookkeeping document (U24).
+"""The key that holds the Hiera hierarchy in a node's bookkeeping document.
 
 The leading slash prevents a collision with a data source name.
 """
@@ -111,7 +111,7 @@ def format_bookkeeping_component_name(environment_id: int) -> str:
 
 
 def format_extra_component_name(data_source: str, environment_id: int) -> str:
-    """Return the name of a ConfigDB component that holds a single, newly added data source (F8).
+    """Return the name of a ConfigDB component that holds a single, newly added data source.
 
     A component is a group of data sources. Some servers cannot modify an existing component, so each new data source
     needs its own. To stay within the length limit, the component is named after a digest of the data source name:

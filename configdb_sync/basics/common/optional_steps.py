@@ -1,4 +1,4 @@
-"""The boundary between the work that Puppet depends on and everything else that a sync does (U44, F8).
+"""The boundary between the work that Puppet depends on and everything else that a sync does.
 
 Reading, uploading, verifying and writing the files are required. So are the records that a later revert or block
 depends on: the sync records, the ledger, the node index, the hierarchy and the approvals. All other work is an

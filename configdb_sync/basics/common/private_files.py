@@ -19,7 +19,7 @@ _OWNER_HINT = "use chown to give the file to this user or to root"
 
 
 def is_disk_full(directory: Path) -> bool:
-    """Return whether a directory lacks the space for a new file of 256 KiB (R9)."""
+    """Return whether a directory lacks the space for a new file of 256 KiB."""
     try:
         # Unlike the file system's counters, an allocation also reflects quotas, inodes and reserved blocks.
         with tempfile.TemporaryFile(dir=directory) as file:

@@ -1,4 +1,4 @@
-"""Remove quoted input from library error messages and tracebacks, because it may contain secrets (U3).
+"""Remove quoted input from library error messages and tracebacks, because it may contain secrets.
 
 The ``masking`` module relies on the structure of valid data to find secrets. That is impossible for invalid data, so
 this module removes the input entirely.

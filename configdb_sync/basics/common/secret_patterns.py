@@ -1,4 +1,4 @@
-"""Detect secrets by key name, by content, or by an adjacent field that labels them (U20, YAML-20).
+"""Detect secrets by key name, by content, or by an adjacent field that labels them.
 
 Settings are untrusted input, so every pattern in this module must run in linear time.
 """

@@ -1,4 +1,4 @@
-"""Private staging directories for backups, restores and dumps that are in progress (U30).
+"""Private staging directories for backups, restores and dumps that are in progress.
 
 A staging directory may contain unencrypted data, so it must be cleaned up even if its process is killed. So that later
 commands can find it, each staging directory is created in the state directory or linked from there. The process that

@@ -1,4 +1,4 @@
-"""Parse the duration and time formats that command-line options and settings accept (U27)."""
+"""Parse the duration and time formats that command-line options and settings accept."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Messages and hints for failed connections and TLS handshakes (U12). They never include headers or bodies."""
+"""Messages and hints for failed connections and TLS handshakes. They never include headers or bodies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A base class for results that must not be used as a condition (F11)."""
+"""A base class for results that must not be used as a condition."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Format JSON values and their differences as short, single-line strings with secrets masked (U20).
+"""Format JSON values and their differences as short, single-line strings with secrets masked.
 
 The strings are for display only and cannot be parsed back. Values are masked before they are shortened, so an excerpt
 never contains part of a secret.

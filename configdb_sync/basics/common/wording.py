@@ -42,7 +42,7 @@ def group_by_line(node_lines: Iterable[tuple[str, str]]) -> list[str]:
 
 
 def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
-    """Group problems by cause, and return one line per cause that lists the affected nodes and files (U14)."""
+    """Group problems by cause, and return one line per cause that lists the affected nodes and files."""
     problems_by_cause = defaultdict(list)
     for problem in problems:
         problems_by_cause[problem.cause_id].append(problem)

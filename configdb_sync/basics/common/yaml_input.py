@@ -1,4 +1,4 @@
-"""Parse YAML that may contain secrets, and report errors without quoting the input (U3, U19).
+"""Parse YAML that may contain secrets, and report errors without quoting the input.
 
 An unquoted password can be parsed as a tag, an alias, an anchor or a key, so no part of invalid YAML is safe to show.
 All parsing uses libyaml, whose error messages are constant strings. In contrast, PyYAML's pure-Python parser and its
@@ -104,7 +104,7 @@ def decode_yaml(source: str | bytes) -> str:
 def load_yaml(source: str | bytes, *, unique_keys: bool = True) -> Any:
     """Parse one YAML document, allowing dates and keys of any type. Raises ``InvalidYamlError``.
 
-    By default, duplicate mapping keys are an error, because one of the values would be lost silently (R7). Keys are
+    By default, duplicate mapping keys are an error, because one of the values would be lost silently. Keys are
     duplicates if they are equal (``1`` and ``0x1``) or have the same JSON form (``1`` and ``"1"``).
 
     Pass ``unique_keys=False`` for files written by Fuel. The last occurrence of a key then takes precedence.

@@ -1,4 +1,4 @@
-"""Build the list of data sources from the defaults and the ``data_sources`` setting (U7, F4).
+"""Build the list of data sources from the defaults and the ``data_sources`` setting.
 
 Each layout of ``/etc/hiera`` (Fuel 9 or Fuel 10) has its own defaults. They follow the ``hiera.yaml`` of Fuel 9.0 to
 11.
@@ -58,7 +58,7 @@ _DEFAULT_NAMES = frozenset(source.name for sources in DEFAULT_DATA_SOURCES.value
 
 
 PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
-"""The key path of the plugin setting that lists additional data sources, in a file such as ``astute.yaml`` (U7)."""
+"""The key path of the plugin setting that lists additional data sources, in a file such as ``astute.yaml``."""
 
 
 def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequence[Json]) -> tuple[DataSource, ...]:

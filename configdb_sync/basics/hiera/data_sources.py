@@ -1,4 +1,4 @@
-"""Data source names and paths, and their one-to-one mapping to a node's files (U7).
+"""Data source names and paths, and their one-to-one mapping to a node's files.
 
 A *family* is a wildcard entry, such as ``plugins/*``, that makes every file in a directory a data source.
 """
@@ -52,7 +52,7 @@ def find_name_problem(name: str) -> str | None:
     """Return the reason why ``name`` is not a valid data source name, or None.
 
     Some names are invalid because they would be ambiguous in URLs. ConfigDB would mistake a numeric name for an ID. The
-    tenant API would mistake a name that ends in ``action/move`` for a move request (T1).
+    tenant API would mistake a name that ends in ``action/move`` for a move request.
     """
     return _pick_first_problem(
         (_has_invalid_segment(name.split("/")), "is empty or has an empty, '.' or '..' segment"),

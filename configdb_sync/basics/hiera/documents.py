@@ -1,4 +1,4 @@
-"""Read Hiera files as Ruby does, into the JSON form that ConfigDB stores (U11, U18, U19).
+"""Read Hiera files as Ruby does, into the JSON form that ConfigDB stores.
 
 Each sync creates one ``HieraReader``, which caches parsed blocks. A ``HieraDocument`` is the content of one file.
 """

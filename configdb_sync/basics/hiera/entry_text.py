@@ -1,4 +1,4 @@
-"""Edit the text of a YAML entry so that only the lines of the changed values differ (U45).
+"""Edit the text of a YAML entry so that only the lines of the changed values differ.
 
 An *entry* is a key with its value, or a list item. It is split into its children, and only the children that differ are
 split further. A value that cannot be split, such as an alias or a collection in flow style, is replaced as a whole.
@@ -201,7 +201,7 @@ def _get_quote(event: Any) -> str:
 
 
 def restore_entry(text: str, saved_text: str, values: Sequence[Json], style: YamlStyle) -> str:
-    """Restore the original text of the overridden values in an entry that another program has also edited (U18).
+    """Restore the original text of the overridden values in an entry that another program has also edited.
 
     A value is overridden if it differs from its base value. Its text is restored only if the saved text still has that
     base value. All other lines remain as they are.
@@ -265,7 +265,7 @@ def _count_aliases(text: str) -> int:
 def move_changed_anchors(old_text: str, new_text: str) -> str:
     """Return ``new_text`` with each edited or removed anchor moved to its first alias, so aliases keep their values.
 
-    The old value is written on the line of that alias. The other aliases do not change, however many there are (U45):
+    The old value is written on the line of that alias. The other aliases do not change, however many there are:
 
     >>> print(move_changed_anchors("a: &x [1]\\nb: *x\\nc: *x", "a: &x [2]\\nb: *x\\nc: *x"))
     a: [2]

@@ -1,4 +1,4 @@
-"""Errors for unreadable documents. They give the position and the reason, but no text from the file (U19, U12)."""
+"""Errors for unreadable documents. They give the position and the reason, but no text from the file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Describe the parts of a node's Hiera hierarchy that configdb-sync cannot evaluate in a lookup (U24, U33).
+"""Describe the parts of a node's Hiera hierarchy that configdb-sync cannot evaluate in a lookup.
 
 These *gaps* can cause Hiera on the node to return a different value than configdb-sync reports. This module performs no
 I/O.

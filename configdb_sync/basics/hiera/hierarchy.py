@@ -1,4 +1,4 @@
-"""Parse a node's ``hiera.yaml`` into the ordered list of files that Hiera reads (U24)."""
+"""Parse a node's ``hiera.yaml`` into the ordered list of files that Hiera reads."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
             were unreadable.
         option_types: The Puppet resource types, such as ``nova_config``, for the service configuration files on the
             node. They are not part of ``hiera.yaml``. They show which services the node has, so that overrides for
-            other services can be skipped (F10).
+            other services can be skipped.
     """
 
     levels: tuple[str, ...]

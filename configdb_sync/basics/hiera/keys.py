@@ -1,4 +1,4 @@
-"""Parse and format keys: Puppet's ``a."b.c".d`` syntax, and ``nova.conf:DEFAULT/debug`` for service options (U25)."""
+"""Parse and format keys: Puppet's ``a."b.c".d`` syntax, and ``nova.conf:DEFAULT/debug`` for service options."""
 
 from __future__ import annotations
 

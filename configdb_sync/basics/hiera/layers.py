@@ -1,4 +1,4 @@
-"""Arrange a node's documents in the order in which Puppet reads them (U24).
+"""Arrange a node's documents in the order in which Puppet reads them.
 
 A *layer* is one document in this order. A *gap* is a part of the hierarchy that cannot be evaluated (see ``gaps``).
 """

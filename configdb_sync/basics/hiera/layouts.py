@@ -1,4 +1,4 @@
-"""Detect the layout of ``/etc/hiera`` (Fuel 9 or 10) and identify a node from its base files (U4, U7, F4).
+"""Detect the layout of ``/etc/hiera`` (Fuel 9 or 10) and identify a node from its base files.
 
 The *base files* contain the node's facts: ``astute.yaml`` in Fuel 9, and ``node.yaml`` and ``cluster.yaml`` in Fuel 10.
 """

@@ -1,4 +1,4 @@
-"""Hiera lookups: layer order, merge strategies, dotted keys and interpolation (U24).
+"""Hiera lookups: layer order, merge strategies, dotted keys and interpolation.
 
 Lookups behave like Puppet's ``lookup`` function. For a dotted key such as ``rabbit.user``, the root key (``rabbit``) is
 looked up and merged first. The rest of the key (``user``) is then read from the merged value.

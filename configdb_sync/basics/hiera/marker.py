@@ -1,4 +1,4 @@
-"""Read and write the *marker*, a comment line that is present in a Hiera file while it contains overrides (U36).
+"""Read and write the *marker*, a comment line that is present in a Hiera file while it contains overrides.
 
 The marker has two purposes:
 
@@ -7,7 +7,7 @@ The marker has two purposes:
 * It lists the overridden keys, without their values, so that the overrides can be identified even if the sync records
   are lost.
 
-The list is JSON in hexadecimal, so that a script that searches the file for a key does not find the marker (U45).
+The list is JSON in hexadecimal, so that a script that searches the file for a key does not find the marker.
 Unlike base64, this encoding cannot spell a name by chance, because ASCII text never yields two letters in a row.
 Releases up to 0.1.4 wrote plain JSON, which is still read.
 """

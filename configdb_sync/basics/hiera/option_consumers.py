@@ -1,4 +1,4 @@
-"""Determine which daemons use a service option (U38). This module performs no I/O.
+"""Determine which daemons use a service option. This module performs no I/O.
 
 A daemon is assumed to use every option in its configuration files. The only exceptions are the options in
 ``neutron.conf`` that only the Neutron server uses. Changing these options should not restart the Neutron agents,

@@ -1,4 +1,4 @@
-"""Tables of service configuration files and the daemons that read them at startup (U34).
+"""Tables of service configuration files and the daemons that read them at startup.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Determine the type and value of plain (unquoted) YAML scalars, as Ruby's Psych 4 library does (U11).
+"""Determine the type and value of plain (unquoted) YAML scalars, as Ruby's Psych 4 library does.
 
 Where PyYAML differs (``1,000``, ``1:30``, ``:name``, ``2016-1-1``, ``=``), this module follows Ruby. The tests compare
 the results with Ruby's.

@@ -79,7 +79,7 @@ class BlockBody:
 
 
 class DocumentSplitter:
-    """A thread-safe splitter that divides YAML text into chunks at its top-level keys (U13).
+    """A thread-safe splitter that divides YAML text into chunks at its top-level keys.
 
     Large chunks are cached. If another document contains the same chunk, the splitter returns the cached string object
     instead of scanning the text for keys again. Reusing the object also speeds up later dictionary lookups, because

@@ -1,4 +1,4 @@
-"""Convert Ruby values to JSON and back (U19).
+"""Convert Ruby values to JSON and back.
 
 JSON has no Symbols, integer keys, dates or times (``docs/design/files.md``). They are stored as strings
 (``RubyScalar.text``), and separate *type marks* record which strings originally had which type. A type mark has one of

@@ -1,4 +1,4 @@
-"""Rewrite a Hiera file with minimal changes that can be reverted byte for byte (U10, U18, U45).
+"""Rewrite a Hiera file with minimal changes that can be reverted byte for byte.
 
 The *original* is the file as it was written on the node, without overrides. The *target* is the desired data.
 

@@ -1,4 +1,4 @@
-"""Load the settings from flags, environment variables, a file and defaults into an immutable object (U3).
+"""Load the settings from flags, environment variables, a file and defaults into an immutable object.
 
 The sources are, in order of precedence:
 

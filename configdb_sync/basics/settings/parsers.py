@@ -1,4 +1,4 @@
-"""Parsers for setting values. Every source of settings uses the same rules (U3, F3).
+"""Parsers for setting values. Every source of settings uses the same rules.
 
 Surrounding whitespace is stripped, and a value that is then empty counts as unset. Secrets are never altered, so
 surrounding whitespace in them is an error. Line breaks, other unprintable characters and values of the wrong type are
@@ -28,7 +28,7 @@ Levels = tuple[tuple[str, str], ...]
 DEFAULT_LEVELS: Levels = (("nodes", "%{uid}"),)
 
 DEFAULT_PARALLEL = 8
-"""The default number of nodes to process concurrently (U13).
+"""The default number of nodes to process concurrently.
 
 Writing two files to a node involves about 0.6 seconds of waiting. During this time, the master can process about seven
 other large nodes.

@@ -95,7 +95,7 @@ class StateDirectory:
         return self.path / f"options-{environment_id}.json"
 
     def create_kept_directory(self, now: datetime) -> Path:
-        """Create a directory for keeping the unusable databases that ``admin restore`` replaces (R8).
+        """Create a directory for keeping the unusable databases that ``admin restore`` replaces.
 
         Raises ``OSError`` if the directory cannot be created.
         """

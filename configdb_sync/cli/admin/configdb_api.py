@@ -1,4 +1,4 @@
-"""``configdb-sync admin api`` (F7)."""
+"""``configdb-sync admin api``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync admin encryption`` (U30)."""
+"""``configdb-sync admin encryption``."""
 
 from __future__ import annotations
 

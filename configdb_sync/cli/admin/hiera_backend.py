@@ -1,4 +1,4 @@
-"""``configdb-sync admin hiera-backend`` (U15)."""
+"""``configdb-sync admin hiera-backend``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync admin keystone`` (U5)."""
+"""``configdb-sync admin keystone``."""
 
 from __future__ import annotations
 

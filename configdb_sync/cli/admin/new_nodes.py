@@ -1,4 +1,4 @@
-"""``configdb-sync admin finish-nodes`` (U38, U42, F10)."""
+"""``configdb-sync admin finish-nodes``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync admin services`` (U3)."""
+"""``configdb-sync admin services``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``configdb-sync admin status-page`` (F7)."""
+"""``configdb-sync admin status-page``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compute a node's level path in ConfigDB from its facts, or from its ID and FQDN (U6, U16).
+"""Compute a node's level path in ConfigDB from its facts, or from its ID and FQDN.
 
 Each hierarchy level has a template, as in ``cluster=%{deployment_id},nodes=%{fqdn}``. The last level identifies the
 node. ConfigDB locates a document by the last level in its path only, so ``cluster=1,nodes=2`` and ``cluster=3,nodes=2``

@@ -1,4 +1,4 @@
-"""Read-modify-write operations on one document, protected by its ETag (U16)."""
+"""Read-modify-write operations on one document, protected by its ETag."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
-"""The ConfigDB client, which works with the embedded server and both tuning-box versions (U6, U9, U13, U16, U17).
+"""The ConfigDB client, which works with the embedded server and both tuning-box versions.
 
 In the ConfigDB API, a data source is called a *definition*, and a *component* is a named group of definitions.
 
 In addition to its documented errors, every method can raise the errors of ``ApiSession.call``. If a write's response is
-lost, the client checks whether the write succeeded (RUN-07).
+lost, the client checks whether the write succeeded.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ class ConfigDBClient:
 
         This method can also write to the server. tuning-box 0.1.0 cannot add a data source to an existing environment,
         so configdb-sync stores each new data source in a component (a group of definitions) outside the environment. If
-        the server has since been upgraded, this method adds those components to the environment (F8).
+        the server has since been upgraded, this method adds those components to the environment.
 
         Args:
             components: The result of ``list_components``, if it is available. Passing it saves a request.
@@ -263,7 +263,7 @@ class ConfigDBClient:
     ) -> StoredEnvironment:
         """Create an environment and return it.
 
-        Raises ``ConflictError`` if it already exists with different components or levels (RUN-04).
+        Raises ``ConflictError`` if it already exists with different components or levels.
         """
         for level in level_names:
             api_paths.quote_segment(level, "the level")

@@ -1,4 +1,4 @@
-"""Creates a ConfigDB client from an endpoint, credentials and TLS options (U5)."""
+"""Creates a ConfigDB client from an endpoint, credentials and TLS options."""
 
 from __future__ import annotations
 

@@ -139,7 +139,7 @@ class ServerConnection:
         """POST ``body`` and return the new object.
 
         If the request fails or its outcome is unknown, ``find_existing`` is called to check whether the object already
-        exists. If it finds the object, that object is returned (RUN-04).
+        exists. If it finds the object, that object is returned.
         """
         existing_object: T | None = None
 
@@ -212,14 +212,14 @@ def _is_embedded_server(response: HttpResponse) -> bool:
 
 
 class SerializingTransport:
-    """A thread-safe transport that sends one request at a time, to protect tuning-box (U6, R1).
+    """A thread-safe transport that sends one request at a time, to protect tuning-box.
 
     tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, concurrent requests create duplicate
     rows, which permanently break the affected ConfigDB level. On SQLite, they fail with "database is locked". The
     embedded server does not have this problem, so requests are no longer queued once a response identifies that server.
 
     A queued request fails only if the server has not responded to any request for ``timeout`` seconds. A long queue on
-    a working server therefore does not fail a deployment stage (F8). If the server hangs, the queued requests fail
+    a working server therefore does not fail a deployment stage. If the server hangs, the queued requests fail
     without each being sent and timing out in turn.
     """
 

@@ -60,7 +60,7 @@ class Manifest(msgspec.Struct, frozen=True):
     files: tuple[str, ...] = ()
     """The names of the document files in the dump, which are used to detect missing files."""
     digests: dict[str, str] = msgspec.field(default_factory=dict)
-    """The SHA-256 of each document file by name, used to detect damage (R8). Files without a digest are not checked."""
+    """The SHA-256 of each document file by name, used to detect damage. Files without a digest are not checked."""
 
 
 class DumpEntry(msgspec.Struct, frozen=True):
@@ -285,7 +285,7 @@ def write_dump(directory: Path, export: EnvironmentExport, keyring: Keyring | No
     """Write a dump to a new or empty directory, and return the number of documents.
 
     The files are moved into place only after all of them are written, so a failed or interrupted dump can be retried.
-    If ``keyring`` is given, the files are encrypted (U30). Raises ``SettingsError`` if the directory is unusable or not
+    If ``keyring`` is given, the files are encrypted. Raises ``SettingsError`` if the directory is unusable or not
     empty.
     """
     try:

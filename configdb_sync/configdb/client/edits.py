@@ -1,4 +1,4 @@
-"""Functions that change one key of a document, returning a new document (U16).
+"""Functions that change one key of a document, returning a new document.
 
 ConfigDB merges only top-level keys. Changing a nested key therefore writes the whole *block*, which is the value of its
 top-level key.

@@ -1,4 +1,4 @@
-"""ConfigDB's merge algorithm, shared by the embedded server and the ``plan`` command (U20).
+"""ConfigDB's merge algorithm, shared by the embedded server and the ``plan`` command.
 
 Levels are merged from the root down to the requested level. At each level, the values are applied first and then the
 overrides. A value at a deeper level therefore takes precedence over an override at a higher level.

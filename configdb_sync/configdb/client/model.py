@@ -110,7 +110,7 @@ LookupResult: TypeAlias = dict[str, tuple[Json, str]]
 
 @dataclass(frozen=True)
 class ChangeAuthor:
-    """Who makes a change and why. Sent to the server with every write request (U17).
+    """Who makes a change and why. Sent to the server with every write request.
 
     ``run`` has the format ``req-<uuid4>``. ``author`` and ``comment`` may contain any Unicode characters.
     """

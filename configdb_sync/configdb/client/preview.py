@@ -1,4 +1,4 @@
-"""A read-only view of ConfigDB in which some documents are replaced, for previewing a change (U20)."""
+"""A read-only view of ConfigDB in which some documents are replaced, for previewing a change."""
 
 from __future__ import annotations
 

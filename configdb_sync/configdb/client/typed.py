@@ -1,4 +1,4 @@
-"""Parse user input as a given type, such as ``int``, and render values as plain text, JSON or YAML (U16)."""
+"""Parse user input as a given type, such as ``int``, and render values as plain text, JSON or YAML."""
 
 from __future__ import annotations
 

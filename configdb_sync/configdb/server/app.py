@@ -1,4 +1,4 @@
-"""The WSGI application of the ConfigDB server, and the function that serves it (R8)."""
+"""The WSGI application of the ConfigDB server, and the function that serves it."""
 
 from __future__ import annotations
 
@@ -220,7 +220,7 @@ def create_app(
     Args:
         database_url: An SQLite or PostgreSQL URL.
         access: The authentication method. The default accepts all requests, and is meant for in-process use.
-        policy: The authorization policy (T16). If None, the default policy rules apply.
+        policy: The authorization policy. If None, the default policy rules apply.
         limits: Size limits.
         clock: Returns the timezone-aware time to record for a change.
         connections: The size of the database connection pool.

@@ -1,4 +1,4 @@
-"""Apply the authorization policy to ConfigDB API requests (T16).
+"""Apply the authorization policy to ConfigDB API requests.
 
 A policy rule is evaluated using only the caller and the URL, before the requested object is looked up. A 403 response
 therefore does not reveal whether the object exists.

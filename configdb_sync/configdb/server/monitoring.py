@@ -1,4 +1,4 @@
-"""Handlers for the API root, the health check and the metrics endpoint (U29)."""
+"""Handlers for the API root, the health check and the metrics endpoint."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, Api
 
 
 def show_root(_request: ConfigDBRequest) -> ApiResponse:
-    """Return a short description of the API and links to its documentation (F11).
+    """Return a short description of the API and links to its documentation.
 
     This endpoint does not require a token, so it does not read any stored data.
     """
@@ -25,7 +25,7 @@ def show_root(_request: ConfigDBRequest) -> ApiResponse:
 
 
 def check_health(request: ConfigDBRequest) -> ApiResponse:
-    """Report whether the database is reachable and has free space (R9)."""
+    """Report whether the database is reachable and has free space."""
     return json_response({"status": request.database.check_health()})
 
 

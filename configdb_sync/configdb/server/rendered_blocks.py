@@ -1,4 +1,4 @@
-"""Prevent third-party clients from seeing the overrides that are generated from rules (U32).
+"""Prevent third-party clients from seeing the overrides that are generated from rules.
 
 configdb-sync applies rules by writing top-level keys to a node's overrides document. These keys are called *rendered
 blocks*.

@@ -1,4 +1,4 @@
-"""The route table of the ConfigDB API, compatible with tuning-box. Each route specifies its policy rule (T16)."""
+"""The route table of the ConfigDB API, compatible with tuning-box. Each route specifies its policy rule."""
 
 from __future__ import annotations
 

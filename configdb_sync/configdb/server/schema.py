@@ -6,7 +6,7 @@ One row of ``documents`` holds the values and the overrides of a data source at 
 strings rather than NULL for the level and its value, because the unique constraint would not apply to rows with NULL.
 
 Document contents are stored in ``versions``. Large top-level values are stored in ``blocks`` instead, where documents
-share them (see the ``contents`` module). A block's address is the SHA-256 of its text. With encryption (U30), the
+share them (see the ``contents`` module). A block's address is the SHA-256 of its text. With encryption, the
 address is an HMAC that does not change when the encryption key is rotated.
 """
 

@@ -1,4 +1,4 @@
-"""Resolve node names and apply rules for third-party requests, as the configdb-sync commands do (U32).
+"""Resolve node names and apply rules for third-party requests, as the configdb-sync commands do.
 
 The server has no knowledge of nodes or rules, so it delegates node lookup and override rendering to ``SyncHooks``. An
 environment that has never been synced behaves as it does in tuning-box.

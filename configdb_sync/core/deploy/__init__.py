@@ -1,4 +1,4 @@
-"""Roll out changed overrides to the nodes in batches, and check each batch (U34).
+"""Roll out changed overrides to the nodes in batches, and check each batch.
 
 The ``runner`` module controls the rollout. It builds a plan with ``prepare``, and then uses ``execute`` and ``verify``
 for each batch. ``show`` formats the output. The ``plan`` and ``report`` modules define the data that these steps share,

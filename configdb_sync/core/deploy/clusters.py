@@ -1,4 +1,4 @@
-"""Define service clusters, and determine whether a member can safely be taken out of service (U37).
+"""Define service clusters, and determine whether a member can safely be taken out of service.
 
 Here, a *cluster* is a set of nodes that form a quorum or hold replicas, such as the controllers. (Nailgun uses the same
 word for an environment.) The *peers* of a node are the other nodes that share one of its clustered roles.

@@ -1,4 +1,4 @@
-"""Update the record of earlier rollouts after Fuel has reinstalled or deployed nodes (U39).
+"""Update the record of earlier rollouts after Fuel has reinstalled or deployed nodes.
 
 The *rollout history* consists of the rollout journal, the holds, the failed values and the unverified changes.
 """

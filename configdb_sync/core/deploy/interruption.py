@@ -1,4 +1,4 @@
-"""Stop a rollout early on request (U39).
+"""Stop a rollout early on request.
 
 Unlike ``KeyboardInterrupt``, a stop request takes effect only when the nodes are in a known state:
 

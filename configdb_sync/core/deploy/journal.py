@@ -1,4 +1,4 @@
-"""The rollout journal, which lets a rollout recover from an earlier failure (U34).
+"""The rollout journal, which lets a rollout recover from an earlier failure.
 
 The journal records the batch that is in progress, and the services that previous batches left stopped.
 """
@@ -43,7 +43,7 @@ class OpenBatch:
     has_saved_changes: bool = False
 
     def describe(self) -> str:
-        """Describe the risk to the nodes if this batch is left unfinished (U39)."""
+        """Describe the risk to the nodes if this batch is left unfinished."""
         if self.is_rolling_back:
             return "the rollback of a batch was not finished, so services may be down"
         if self.batch.is_direct:

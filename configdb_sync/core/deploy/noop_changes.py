@@ -1,4 +1,4 @@
-"""Extract the predicted changes from the messages of a Puppet noop run, with secrets masked (U34).
+"""Extract the predicted changes from the messages of a Puppet noop run, with secrets masked.
 
 The messages can quote any value that a manifest manages, including secrets that do not appear in a Hiera file. Every
 value is therefore masked unless it is known to be harmless. This module performs no I/O.

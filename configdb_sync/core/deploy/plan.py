@@ -1,4 +1,4 @@
-"""Data classes for a rollout plan and its inputs (U34, U37). The ``prepare`` package builds the plan."""
+"""Data classes for a rollout plan and its inputs. The ``prepare`` package builds the plan."""
 
 from __future__ import annotations
 
@@ -144,7 +144,7 @@ class ShownValue:
 
 @dataclass(frozen=True)
 class PlannedValue:
-    """The current and the planned value of a single key or service option on a node (U40). It is never stored.
+    """The current and the planned value of a single key or service option on a node. It is never stored.
 
     ``cause`` is the overridden key that contains ``key``. For example, an override of ``rabbit`` can cause a change of
     ``rabbit.user``. Secrets are masked in both keys.
@@ -163,7 +163,7 @@ class PlannedValue:
 
 
 class ManualEdit(NamedTuple):
-    """A manual edit of a Hiera file, made since the node's last sync (U42).
+    """A manual edit of a Hiera file, made since the node's last sync.
 
     Attributes:
         file: The path relative to ``/etc/hiera``.
@@ -212,7 +212,7 @@ class NodeChanges:
             mapping can contribute several names.
         desired_options: The desired values of the service options under ``keys``.
         reverted_options: The values from Fuel's ``configuration`` key for options that are no longer overridden.
-        kept_options: Formerly overridden options that can be restored from a backup without Fuel tasks (U40).
+        kept_options: Formerly overridden options that can be restored from a backup without Fuel tasks.
         untouched_options: Formerly overridden options whose original values are still in the file.
         restarts: The daemons that will restart to read the options, or None if unknown.
         direct_obstacle: The reason why the changes require Fuel tasks, or None. See ``direct_or_tasks``.
@@ -272,7 +272,7 @@ class Batch:
     Attributes:
         keys: The changed keys by node ID.
         is_control_plane: Whether the nodes are controllers or have a controller tag, such as ``database``.
-        is_direct: Whether the batch writes options directly to the configuration files, without Fuel tasks (U38).
+        is_direct: Whether the batch writes options directly to the configuration files, without Fuel tasks.
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
@@ -326,18 +326,18 @@ class RolloutPlan(NoTruthValue):
         errors: The reasons why the plan must not be executed.
         task_reasons: The reason why a node with changed service options must run Fuel tasks, by node ID.
         listed_options: Maps each multi-valued option to the ID of one node on which it is set.
-        failures: The failed values that are held on the selected nodes (U39). Only a retry deploys them.
+        failures: The failed values that are held on the selected nodes. Only a retry deploys them.
         repair_ids: The nodes whose deployment counts as a repair (see ``SavedChanges.check``). Normally, these are the
             planned nodes whose last deployment failed. If the operator selected specific nodes and one of them has
             failed, all planned nodes count.
-        restarts: The daemons that will restart to read changed options, by node ID (U40). Nodes that could not be
+        restarts: The daemons that will restart to read changed options, by node ID. Nodes that could not be
             queried are omitted.
         starts: The daemons that Fuel's tasks will start if they are stopped, by node ID.
         interruptions: Warnings about effects that cloud users may notice even if the rollout succeeds.
         warnings: All other warnings.
-        settled: The keys that do not need a batch, because the daemons already run with their values (U40).
-        values: The old and new values for the nodes in the batches, by node ID (U40).
-        edits: The manual edits that the rollout's syncs will find, by node ID (U42).
+        settled: The keys that do not need a batch, because the daemons already run with their values.
+        values: The old and new values for the nodes in the batches, by node ID.
+        edits: The manual edits that the rollout's syncs will find, by node ID.
     """
 
     _truth_hint = "`batches` or `errors`"

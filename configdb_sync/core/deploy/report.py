@@ -1,4 +1,4 @@
-"""The result of a rollout, including its errors and exit code (U34). This module performs no I/O."""
+"""The result of a rollout, including its errors and exit code. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class CheckFailedError(RolloutFailedError):
 
 
 class DegradedClusterError(UnsafeError):
-    """A node was not deployed, because another member of its cluster is offline or unhealthy (U37)."""
+    """A node was not deployed, because another member of its cluster is offline or unhealthy."""
 
 
 def unwrap_results(results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
@@ -123,7 +123,7 @@ class TransactionResult:
         return dict(node_ids_by_task)
 
     def find_failed_tasks(self, offline_ids: Collection[str] = ()) -> dict[str, str]:
-        """Map the ID of each failed node to the name of a task that failed on it (U39).
+        """Map the ID of each failed node to the name of a task that failed on it.
 
         Only failures that the deployed change may have caused are included. The master and offline nodes are therefore
         omitted, and the result is empty for a noop run or if a user stopped the transaction.
@@ -242,14 +242,14 @@ class RolloutReport(NoTruthValue):
         checked: The checks that the nodes passed.
         not_checked: The checks that were omitted on the deployed nodes, and problems that no check covers.
         way_back: Instructions for reverting the change, if the rollout stopped partway.
-        rolled_back_ids: The nodes whose service options were rolled back and that are as healthy as before (U38).
+        rolled_back_ids: The nodes whose service options were rolled back and that are as healthy as before.
         still_open: Messages about unresolved problems: an unfinished batch, or services that are still down after this
-            rollout or an earlier one (U39).
+            rollout or an earlier one.
         has_open_batch: Whether a batch is unfinished, so that the next rollout must start with it.
         has_started: Whether any node was processed, even if only to finish an earlier rollout.
-        failures: The values that failed in this rollout, including unsuccessful retries (U39).
+        failures: The values that failed in this rollout, including unsuccessful retries.
         unfinished_keys: The keys that are held because their rollout has not finished. The next ``deploy`` includes
-            them without needing ``--retry`` (U39).
+            them without needing ``--retry``.
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"

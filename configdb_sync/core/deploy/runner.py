@@ -1,4 +1,4 @@
-"""The control flow of a rollout (U34, U37, U38, U40, U42).
+"""The control flow of a rollout.
 
 A rollout finishes any interrupted batch, builds a plan and asks for confirmation. It then syncs, runs and checks each
 batch in turn. A batch either runs Fuel tasks (``task_batches``) or only writes service options (``direct_batches``).
@@ -54,7 +54,7 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
     Errors are raised until the rollout makes its first change. After that, they are added to the report.
 
     An unexpected exception or ``KeyboardInterrupt`` can still end the rollout without a report. Notes about any
-    unfinished batch and stopped services are then attached to the exception (U39).
+    unfinished batch and stopped services are then attached to the exception.
     """
     try:
         _deploy(rollout)
@@ -194,7 +194,7 @@ def _check_unverified_changes(rollout: Rollout) -> None:
 
 
 def _check_no_new_unverified(rollout: Rollout) -> None:
-    """Raise ``PlanChangedError`` if Fuel has deployed an unverified change since the rollout started (U42).
+    """Raise ``PlanChangedError`` if Fuel has deployed an unverified change since the rollout started.
 
     For example, someone may press Deploy Changes while the plan is waiting for confirmation. If the change crashed a
     daemon, a batch would ignore that daemon as already down, and report success. The next rollout starts by checking

@@ -1,4 +1,4 @@
-"""Run the planning steps for the nodes that were selected for a rollout (U34)."""
+"""Run the planning steps for the nodes that were selected for a rollout."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Undo changes, and compare the versions of raw documents (U17)."""
+"""Undo changes, and compare the versions of raw documents."""

@@ -1,4 +1,4 @@
-"""History entries: sync runs from the state database, and changes recorded in ConfigDB (U14, U17)."""
+"""History entries: sync runs from the state database, and changes recorded in ConfigDB."""
 
 from __future__ import annotations
 

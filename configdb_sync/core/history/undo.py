@@ -1,4 +1,4 @@
-"""Undo a change from the history, and record the undo as a new history entry (U17, U39)."""
+"""Undo a change from the history, and record the undo as a new history entry."""
 
 from __future__ import annotations
 

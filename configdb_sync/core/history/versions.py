@@ -1,4 +1,4 @@
-"""List and compare the stored versions of a raw document, including versions written by other tools (U17)."""
+"""List and compare the stored versions of a raw document, including versions written by other tools."""
 
 from __future__ import annotations
 

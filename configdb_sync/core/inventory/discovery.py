@@ -1,4 +1,4 @@
-"""Resolve node names and roles by reading the nodes' files (U25).
+"""Resolve node names and roles by reading the nodes' files.
 
 This works even before the first sync.
 """

@@ -110,7 +110,7 @@ def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]
 
 
 def guess_option_key(path: KeyPath) -> str | None:
-    """Return the correct spelling of a service option that was written as a dotted key, or None (U25).
+    """Return the correct spelling of a service option that was written as a dotted key, or None.
 
     For example, ``heat.DEFAULT.debug`` probably means ``heat.conf:DEFAULT/debug``.
     """
@@ -122,7 +122,7 @@ def guess_option_key(path: KeyPath) -> str | None:
 
 
 def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
-    """Return up to five keys that resemble ``path``, the closest first (U25).
+    """Return up to five keys that resemble ``path``, the closest first.
 
     A key is suggested if one of its segments is spelled slightly differently, or if it has the same name under another
     top-level key. Service options with the same name are suggested too. For a service option in the wrong notation,

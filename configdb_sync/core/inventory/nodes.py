@@ -1,4 +1,4 @@
-"""The nodes of an environment, and the resolver for their names and roles (U16, U25)."""
+"""The nodes of an environment, and the resolver for their names and roles."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class UnknownNodeError(SettingsError):
 
 
 class AmbiguousNodeError(SettingsError):
-    """Several nodes have the given name (R7)."""
+    """Several nodes have the given name."""
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Parse the ``node`` and ``role`` arguments, which select nodes (U25)."""
+"""Parse the ``node`` and ``role`` arguments, which select nodes."""
 
 from __future__ import annotations
 

@@ -95,7 +95,7 @@ def add_to_index(
 
 
 def remember_data_sources(bookkeeping: Document, entries: Sequence[Json]) -> dict[str, Json]:
-    """Return a copy of the ``bookkeeping`` document that stores the entries of ``--data-sources`` (U7)."""
+    """Return a copy of the ``bookkeeping`` document that stores the entries of ``--data-sources``."""
     return {**bookkeeping, _REMEMBERED_KEY: list(entries)}
 
 

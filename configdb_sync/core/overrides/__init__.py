@@ -1,1 +1,1 @@
-"""Override rules, and the ConfigDB overrides that are rendered from them (U32)."""
+"""Override rules, and the ConfigDB overrides that are rendered from them."""

@@ -1,4 +1,4 @@
-"""Keep the author, time, reason and keys of the changes that no longer fit in the rules document (U17).
+"""Keep the author, time, reason and keys of the changes that no longer fit in the rules document.
 
 Every sync reads the rules document, so that document holds only the recent changes. The older changes are in the
 *archive*, which is the environment's values document of the reserved ``bookkeeping-history`` data source. The archive
@@ -81,7 +81,7 @@ class HistoryArchive:
         return replace(rule_set, archived_revision=batch[-1].revision) if is_stored else rule_set
 
     def purge(self, select: Callable[[Sequence[ArchivedChange]], Iterable[ArchivedChange]]) -> None:
-        """Replace the changes of each batch with the result of ``select``, and erase the old versions (T5)."""
+        """Replace the changes of each batch with the result of ``select``, and erase the old versions."""
 
         def update(document: dict[str, Json]) -> dict[str, Json]:
             batches = {

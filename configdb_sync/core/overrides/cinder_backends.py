@@ -1,4 +1,4 @@
-"""Detect Cinder options that are set in the wrong section of ``cinder.conf`` (U38).
+"""Detect Cinder options that are set in the wrong section of ``cinder.conf``.
 
 In all Fuel releases, each backend in ``enabled_backends`` reads its driver options from the backend's section and does
 not inherit them from ``DEFAULT``. A driver reads ``DEFAULT`` only if ``enabled_backends`` is not set.

@@ -1,4 +1,4 @@
-"""Remove all of an environment's overrides in a single change, for example before uninstalling (U28)."""
+"""Remove all of an environment's overrides in a single change, for example before uninstalling."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compute the service option values that the overrides require (U38).
+"""Compute the service option values that the overrides require.
 
 This module also finds Hiera entries that prevent Puppet from applying the options.
 

@@ -1,4 +1,4 @@
-"""Change override rules: validate them, store them with a history entry, and render them (U17, U25, U32).
+"""Change override rules: validate them, store them with a history entry, and render them.
 
 The editor also stores the holds, which keep a change from the nodes that its rollout has not reached.
 """
@@ -94,7 +94,7 @@ class ChangeRequest:
 
 @dataclass(frozen=True)
 class HoldRequest:
-    """A rollout event, such as the start or failure of a batch, to record in the rules document (U39).
+    """A rollout event, such as the start or failure of a batch, to record in the rules document.
 
     Attributes:
         edit: A function that applies the event. It is called again after a concurrent change.
@@ -156,7 +156,7 @@ class OverrideEditor(OverrideView):
         reader_map: The Fuel tasks that may read each key, or None if they are unknown.
         has_nailgun: Whether Nailgun is configured, which is required to run the tasks.
         secret_options: The keys of options that a service declares as secret. Rules that are set on these keys are
-            marked as sensitive (U38).
+            marked as sensitive.
     """
 
     access: WriteAccess | None
@@ -216,7 +216,7 @@ class OverrideEditor(OverrideView):
         raise _build_contention_error()
 
     def change_holds(self, request: HoldRequest) -> HoldSummary:
-        """Record a rollout event, such as the start or failure of a batch (U39).
+        """Record a rollout event, such as the start or failure of a batch.
 
         The overrides of the affected nodes are rendered again. Returns the changes that are now held on those nodes.
 
@@ -431,7 +431,7 @@ class OverrideEditor(OverrideView):
         reported_raw: Iterable[RawOverride] = (),
         masker: Masker | None = None,
     ) -> ChangeResult:
-        """Return the effect that ``rule_set`` would have on the nodes, without storing anything (U25).
+        """Return the effect that ``rule_set`` would have on the nodes, without storing anything.
 
         Each node is rendered in memory to compute the override states, the changes to effective values, and the
         warnings. For example, suppose that Fuel sets ``workers_max: 2`` on nodes 1 and 2, and that a rule changes it to

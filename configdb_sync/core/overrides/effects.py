@@ -1,4 +1,4 @@
-"""Determine whether an override takes effect on a node, or is shadowed or blocked there (U25, U32, U38).
+"""Determine whether an override takes effect on a node, or is shadowed or blocked there.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Parse and format expiry times (U27)."""
+"""Parse and format expiry times."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Turn rules into the entries of an overrides file (U28)."""
+"""Turn rules into the entries of an overrides file."""
 
 from __future__ import annotations
 

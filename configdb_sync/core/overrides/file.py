@@ -1,4 +1,4 @@
-"""Parse and format overrides files (U28).
+"""Parse and format overrides files.
 
 The format is described in docs/reference/overrides.md. This module performs no I/O.
 """
@@ -124,7 +124,7 @@ class OverridesFile:
             the caller must supply them.
         left_out: The keys in an openstack-config file that were skipped because they are not service options.
         is_local: Whether the entries were written by a user of this machine. Other entries must not refer to the
-            machine's files and variables (U46).
+            machine's files and variables.
     """
 
     content: FileContent = field(repr=False)

@@ -1,4 +1,4 @@
-"""Read, validate and apply an overrides file, and resolve its file and variable references (U28)."""
+"""Read, validate and apply an overrides file, and resolve its file and variable references."""
 
 from __future__ import annotations
 

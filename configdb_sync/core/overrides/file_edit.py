@@ -1,4 +1,4 @@
-"""Compute the new list of rules when an overrides file is applied (U28).
+"""Compute the new list of rules when an overrides file is applied.
 
 A file *manages* the rules that it has set. It *takes over* a rule that was previously set by another file or on the
 command line. This module performs no I/O.

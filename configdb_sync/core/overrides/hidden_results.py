@@ -1,4 +1,4 @@
-"""Find the files that hide what Fuel's ``globals`` task computes from an override (U25).
+"""Find the files that hide what Fuel's ``globals`` task computes from an override.
 
 For example, the task copies ``quantum_settings`` to ``neutron_config`` in ``globals.yaml``. If a plugin's file also
 contains ``neutron_config``, Hiera prefers that file, and an override of ``quantum_settings`` does not reach Neutron.

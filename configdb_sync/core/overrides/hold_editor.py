@@ -1,4 +1,4 @@
-"""Create, change and delete holds, and remember the values that have failed (U39).
+"""Create, change and delete holds, and remember the values that have failed.
 
 ==================================  ==========================================================================
 event                               effect
@@ -159,7 +159,7 @@ class HoldEditor:
             self.fail(failure, read)
 
     def fail(self, failure: Failure, suspects: KeyDigests, new_ids: Collection[str] = ()) -> None:
-        """Hold the ``suspects``, which probably caused a failure when Fuel deployed them outside a rollout (U42).
+        """Hold the ``suspects``, which probably caused a failure when Fuel deployed them outside a rollout.
 
         The nodes return to their previous overrides, except those that had deployed the values before. The nodes in
         ``new_ids`` have none, and are treated like nodes that are added later.

@@ -1,4 +1,4 @@
-"""Keep a node's values unchanged until a rollout reaches the node (U39).
+"""Keep a node's values unchanged until a rollout reaches the node.
 
 A *hold* has keys, and copies of the rules and raw overrides that overlapped those keys when it was created. There is
 one rule: on a held node, every current override that overlaps a held key is ignored, and the copies are used instead.

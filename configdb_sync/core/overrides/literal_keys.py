@@ -1,4 +1,4 @@
-"""Detect raw overrides that mistakenly use the command line's key syntax (F11).
+"""Detect raw overrides that mistakenly use the command line's key syntax.
 
 Commands parse ``nova.conf:DEFAULT/debug`` and ``rabbit.user`` as paths to nested keys. In a document, the same strings
 are literal key names. Such a key causes a warning rather than an error, because tuning-box accepts any name and a

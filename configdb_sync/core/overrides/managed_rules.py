@@ -1,4 +1,4 @@
-"""Group the rules by the overrides file or tool that manages them, and summarize their states (U46).
+"""Group the rules by the overrides file or tool that manages them, and summarize their states.
 
 This module performs no I/O.
 """
@@ -58,7 +58,7 @@ class ManagedRules:
 
     @property
     def is_deployed(self) -> bool:
-        """Whether the set is synced, and its values and removals are known to be deployed on every node (U34)."""
+        """Whether the set is synced, and its values and removals are known to be deployed on every node."""
         node_states = {node_state.state for status in self.statuses for node_state in status.nodes.values()}
         return self.state is RuleState.SYNCED and State.SYNCED not in node_states.union(self.removals)
 

@@ -1,4 +1,4 @@
-"""Warnings about an override that replaces a whole mapping, for rules and raw overrides alike (U25, U47).
+"""Warnings about an override that replaces a whole mapping, for rules and raw overrides alike.
 
 Such an override drops the nested keys that it lacks, and freezes the values that it copies. This module performs no
 I/O.

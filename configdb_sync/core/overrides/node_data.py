@@ -151,7 +151,7 @@ class NodeData:
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:
-        """The digests of the overridden keys in the node's files, as recorded by the last sync (U42).
+        """The digests of the overridden keys in the node's files, as recorded by the last sync.
 
         Use this property rather than ``ledger.synced`` to find out what was synced. ``OverrideView`` can replace that
         field in memory with the digests that the ``watch`` command found in the files, even for keys that were never

@@ -1,4 +1,4 @@
-"""Determine which services a node has, so that it only receives options for those services (F10).
+"""Determine which services a node has, so that it only receives options for those services.
 
 In Fuel 9.2 and later, the ``create_resources`` task writes every option in a node's Hiera data during each deployment.
 The task fails if a service's directory is missing. Each sync therefore records which service configuration files exist

@@ -1,4 +1,4 @@
-"""Extract the service options from a file that was written for ``fuel openstack-config`` (U38).
+"""Extract the service options from a file that was written for ``fuel openstack-config``.
 
 Such a file lists Puppet resources by type and title. The ``fuel`` client requires a top-level ``configuration`` key
 around the resources. Nailgun's API and Fuel's test templates omit that key, so both forms are accepted.

@@ -1,4 +1,4 @@
-"""Validate service option values against the option definitions of the installed services (U38, U40).
+"""Validate service option values against the option definitions of the installed services.
 
 The caller collects the definitions and the current configuration files from the nodes. This module turns that
 information into warnings and error messages, and performs no I/O.

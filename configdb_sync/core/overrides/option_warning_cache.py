@@ -1,4 +1,4 @@
-"""Cache warnings about service option names, so that overrides can be listed without contacting nodes (U38).
+"""Cache warnings about service option names, so that overrides can be listed without contacting nodes.
 
 The cache file does not contain option values, and can be deleted at any time.
 """

@@ -1,4 +1,4 @@
-"""Determine which values of other Fuel plugins are hidden from tenants (T17).
+"""Determine which values of other Fuel plugins are hidden from tenants.
 
 A plugin may keep a secret in any text field, and the deployment data does not include the types of the fields. Values
 are therefore masked because of their location:

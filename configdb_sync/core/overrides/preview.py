@@ -1,4 +1,4 @@
-"""Collect the value changes and warnings for ``OverrideEditor.preview`` (U25). This module performs no I/O."""
+"""Collect the value changes and warnings for ``OverrideEditor.preview``. This module performs no I/O."""
 
 from __future__ import annotations
 

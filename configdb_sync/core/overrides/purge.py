@@ -1,4 +1,4 @@
-"""Erase the rules for a tenant's data sources when the tenant is purged (T5).
+"""Erase the rules for a tenant's data sources when the tenant is purged.
 
 This module bypasses ``OverrideEditor.change``, because that method would keep the removed values in the history.
 """

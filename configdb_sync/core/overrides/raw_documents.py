@@ -1,4 +1,4 @@
-"""Edit values and raw overrides in ConfigDB directly, rather than through rules (U16, U17).
+"""Edit values and raw overrides in ConfigDB directly, rather than through rules.
 
 An edit is previewed, written and recorded in the history. The rules are then rendered again.
 """
@@ -198,7 +198,7 @@ class RawEditor(RawDocuments):
     def record_write(
         self, edit: DocumentEdit, old_rendered: Document, request: ChangeRequest
     ) -> tuple[Warnings, tuple[ConfigDBSyncError, ...]]:
-        """Complete an edit that the ConfigDB server has stored for another tool, as ``write`` would (U47).
+        """Complete an edit that the ConfigDB server has stored for another tool, as ``write`` would.
 
         ``old_rendered`` contains the rendered blocks that the document had before the edit. Returns the warnings, and
         the errors for any nodes that could not be rendered.
@@ -233,7 +233,7 @@ class RawEditor(RawDocuments):
         return self.find_nodes(edit.address.levels for edit in edits)
 
     def _find_outdated_files(self, edit: DocumentEdit) -> list[tuple[str, str]]:
-        """Return the ``(node ID, data source)`` of the files whose values a stored edit has changed (S8)."""
+        """Return the ``(node ID, data source)`` of the files whose values a stored edit has changed."""
         address, source = edit.address, edit.address.data_source
         if edit.kind == OVERRIDES or not edit.changed_keys:
             return []

@@ -1,4 +1,4 @@
-"""Set and remove keys in values and raw overrides, rejecting likely mistakes (U16, U25).
+"""Set and remove keys in values and raw overrides, rejecting likely mistakes.
 
 The functions expect levels from ``RawDocuments.resolve_levels``, and raise the same errors as ``RawEditor.write``.
 """

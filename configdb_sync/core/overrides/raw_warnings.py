@@ -1,4 +1,4 @@
-"""Warnings about edits of values and raw overrides, for the ``config`` commands and the ConfigDB API alike (U47).
+"""Warnings about edits of values and raw overrides, for the ``config`` commands and the ConfigDB API alike.
 
 The messages do not say how to set a rule, because that depends on the interface. ``format_warnings`` adds the advice.
 

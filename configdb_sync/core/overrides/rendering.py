@@ -1,4 +1,4 @@
-"""Render rules into a node's override documents (U32, U38).
+"""Render rules into a node's override documents.
 
 ConfigDB can only replace entire top-level keys, which are called *blocks*. A rendered block is a copy of the node's
 current block with the rules applied, so keys without a rule keep their current values from Fuel.
@@ -55,7 +55,7 @@ class Rendering:
         blocked: The rules that could not be applied, each with the reason.
         implied: The ``ensure: present`` parameters that were added to service options automatically. Each
             ``(data source, key)`` pair maps to the rule that caused the addition.
-        held: The changes that holds keep from the node (U39).
+        held: The changes that holds keep from the node.
         ignored: The current overrides that are not applied because of a hold.
         held_data: On a held node, ``data`` with the raw overrides that were applied.
     """
@@ -92,7 +92,7 @@ class Rendering:
 
     @cached_property
     def digests(self) -> Mapping[KeyPath, str]:
-        """A digest of the overrides for each key (U34).
+        """A digest of the overrides for each key.
 
         The digest does not depend on Fuel's values or on which files exist. It therefore remains the same while Fuel
         adds and rewrites files during a deployment.
@@ -205,7 +205,7 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     """Apply the rules that are active at ``now`` to a node's base values and inherited overrides.
 
     A rule that cannot be applied is reported as blocked instead of raising an error. For the keys that are held on the
-    node, the copies in the holds are applied instead of the current overrides (U39).
+    node, the copies in the holds are applied instead of the current overrides.
 
     Rules on different top-level keys never affect each other. Rules on the same top-level key are applied from the
     widest scope to the narrowest, so the most specific rule wins. For example::
@@ -278,7 +278,7 @@ def _render_held(current: Rendering, kept: Collection[Override]) -> tuple[Render
 
 
 def is_for_missing_service(data: NodeData, override: Override) -> bool:
-    """Return whether an override only sets options of services that are not on the node (F10).
+    """Return whether an override only sets options of services that are not on the node.
 
     Such an override does not apply to the node.
     """

@@ -1,4 +1,4 @@
-"""Move a node's rules to the node that replaces it (U32)."""
+"""Move a node's rules to the node that replaces it."""
 
 from __future__ import annotations
 

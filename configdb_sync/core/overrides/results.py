@@ -74,7 +74,7 @@ class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True)
 class RemovedOverride:
-    """A key whose override was removed or has expired. Its node states show the progress of the removal (U34)."""
+    """A key whose override was removed or has expired. Its node states show the progress of the removal."""
 
     key: KeyPath
 
@@ -89,7 +89,7 @@ class OverrideStatus:
         last_write: The newest recorded version of a raw override's document, if any. Only ``Overrides.list`` sets this
             field.
         warnings: Warnings about the override's key. The last check may have found that a service could ignore the
-            option (U38), or a raw override's key may look malformed (F11). Only ``Overrides.list`` sets this field.
+            option, or a raw override's key may look malformed. Only ``Overrides.list`` sets this field.
     """
 
     override: Rule | RawOverride | RemovedOverride
@@ -107,7 +107,7 @@ class OverrideStatus:
 
     @property
     def progress(self) -> str:
-        """A summary of the override's progress, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
+        """A summary of the override's progress, such as ``deployed on 12 of 14, pending on 2``."""
         return "expired" if self.is_expired and not self.nodes else format_progress(self.nodes.values())
 
     @property
@@ -117,7 +117,7 @@ class OverrideStatus:
 
     @property
     def is_ineffective(self) -> bool:
-        """Whether the override affects no node, or is blocked or shadowed on at least one node (U25).
+        """Whether the override affects no node, or is blocked or shadowed on at least one node.
 
         See ``NodeState.is_problem`` for the kinds of shadowing that matter. The result is false for an expired rule.
         """
@@ -179,7 +179,7 @@ class ValueChange:
 
     Attributes:
         before, after: The masked old and new values, or ``ABSENT`` if the key does not exist. For a service option that
-            was not overridden before, ``before`` is the current value on the nodes (U38).
+            was not overridden before, ``before`` is the current value on the nodes.
         before_origin: Where ``before`` comes from, if it is a service option's current value on the nodes.
         hidden_by: A higher-priority data source whose unchanged value hides this change from lookups.
     """
@@ -206,11 +206,11 @@ class ChangeResult(NoTruthValue):
         errors: Rendering errors that occurred after the rules were stored. The next sync renders the nodes again.
         replaced_damaged: Whether the change replaces a rules document that was unreadable or missing.
         covered: Maps each temporary rule in ``statuses`` to the permanent rule that it hides, if any.
-        readers: The Fuel tasks that may read each added or removed rule's key, by rule and node ID (U33). Empty if the
+        readers: The Fuel tasks that may read each added or removed rule's key, by rule and node ID. Empty if the
             Puppet manifests are not available.
         can_deploy: Whether the change affects any node, and Nailgun is configured to deploy it.
         node_ids: The known nodes that the change applies to.
-        failures: The failed values that are still held after the change (U39). Only set if the change affects a
+        failures: The failed values that are still held after the change. Only set if the change affects a
             held key.
     """
 

@@ -1,4 +1,4 @@
-"""Find the Fuel tasks that may read a rule's key, and warn if no task reads it (U33).
+"""Find the Fuel tasks that may read a rule's key, and warn if no task reads it.
 
 This module performs no I/O.
 """
@@ -56,7 +56,7 @@ def find_reader_warnings(
 
 
 def describe_late_writers(reader_map: ReaderMap, path: str, roles: Collection[str] | None) -> str | None:
-    """Return why a key in a Hiera file cannot be overridden for some tasks, or None if no reason is known (U48).
+    """Return why a key in a Hiera file cannot be overridden for some tasks, or None if no reason is known.
 
     ``path`` is relative to ``/etc/hiera``.
     """
@@ -72,7 +72,7 @@ def describe_late_writers(reader_map: ReaderMap, path: str, roles: Collection[st
 def find_late_writer_warnings(
     keys: Collection[KeyPath], changes: Iterable[ValueChange], nodes: Iterable[Node], reader_map: ReaderMap
 ) -> dict[OverrideWarning, list[str]]:
-    """Return a warning, with its node IDs, for each of ``keys`` in a file that a late task may rewrite (U48)."""
+    """Return a warning, with its node IDs, for each of ``keys`` in a file that a late task may rewrite."""
     node_ids_by_warning: dict[OverrideWarning, dict[str, None]] = defaultdict(dict)
     roles_by_id = {node.id: node.roles for node in nodes}
     describe = cache(partial(describe_late_writers, reader_map))

@@ -1,4 +1,4 @@
-"""Override rules, and the versioned document that stores an environment's rules (U27, U32, R8).
+"""Override rules, and the versioned document that stores an environment's rules.
 
 The document also contains the change history, the holds and the failed values (see the ``holds`` module).
 """
@@ -230,7 +230,7 @@ class Rule:
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
     def takes_over(self, other: Rule) -> bool:
-        """Return whether this rule is the same as ``other``, but has a different owner (an overrides file) (U28).
+        """Return whether this rule is the same as ``other``, but has a different owner (an overrides file).
 
         A change of owner is called a *takeover*, and is not treated as a change to the rule.
 
@@ -279,7 +279,7 @@ class BlockChange:
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """A history entry, which records how one command changed the rules (U17).
+    """A history entry, which records how one command changed the rules.
 
     A modified rule appears in both ``removed`` and ``added``. This includes a rule that changed only its owner (the
     overrides file in ``manager``). Code that reports or undoes changes should call ``without_takeovers`` to exclude
@@ -363,7 +363,7 @@ class ArchivedRule:
 
 @dataclass(frozen=True, kw_only=True)
 class ArchivedChange(Change):
-    """A history entry that is too old to be undone (U17).
+    """A history entry that is too old to be undone.
 
     The values of its rules are no longer kept, so ``rules`` replaces ``added`` and ``removed``, which are empty.
     """
@@ -427,7 +427,7 @@ class ChangedLeaf(NamedTuple):
 
 @dataclass(frozen=True)
 class ChangedValue:
-    """One part of a rollout's change: a new value for a key, or the removal of an override (U39).
+    """One part of a rollout's change: a new value for a key, or the removal of an override.
 
     It identifies a value rather than a rule. The value is therefore recognized if it is set again with a different
     scope, file or command.
@@ -483,7 +483,7 @@ class FailedValue(Failure):
 
 @dataclass(frozen=True)
 class FailedChange:
-    """Values that failed together. Rendering does not depend on them, but ``deploy`` needs ``--retry`` for them (U39).
+    """Values that failed together. Rendering does not depend on them, but ``deploy`` needs ``--retry`` for them.
 
     Attributes:
         node_ids: The nodes that received the change, and have not passed with it since.
@@ -538,7 +538,7 @@ class Copies:
 
 @dataclass(frozen=True)
 class Hold:
-    """Keys whose overrides must not change on a node until a rollout reaches it (U39). See the ``holds`` module.
+    """Keys whose overrides must not change on a node until a rollout reaches it. See the ``holds`` module.
 
     Attributes:
         copies: The overrides that overlapped the keys. The first item applies to all nodes that no other item lists,

@@ -1,4 +1,4 @@
-"""Determine which values are secret in an environment (U20, YAML-20).
+"""Determine which values are secret in an environment.
 
 The following values are masked, together with any copies of them:
 

@@ -1,4 +1,4 @@
-"""Helpers for Fuel's ``configuration`` key, which sets options in service configuration files (U25).
+"""Helpers for Fuel's ``configuration`` key, which sets options in service configuration files.
 
 The key is nested by Puppet resource type, resource title and parameter, as in
 ``configuration.nova_config.DEFAULT/debug.value``. Fuel tasks always merge this key from all Hiera files.
@@ -252,7 +252,7 @@ def _normalize(text: str) -> str:
 
 
 def restore_spelling(key: KeyPath, value: Json, spelling: Json) -> Json:
-    """Return a parsed value with its service options restored to the exact text that the user wrote (U38).
+    """Return a parsed value with its service options restored to the exact text that the user wrote.
 
     YAML parses ``0770`` as 504, ``1.10`` as 1.1 and ``on`` as true, so such values are converted back to strings. A
     number or boolean keeps its type if Puppet would write it the same way as the user did. ``spelling`` is the same

@@ -1,4 +1,4 @@
-"""Read and write rules, ledgers and rendered blocks in ConfigDB (R8).
+"""Read and write rules, ledgers and rendered blocks in ConfigDB.
 
 A node's *ledger* lists the blocks that were rendered for it. Rules and ledgers are stored as the overrides documents of
 the reserved ``bookkeeping`` data source. The rules are at the environment level, and each ledger is at its node's
@@ -94,14 +94,14 @@ class OverrideStorage:
         return HistoryArchive(self.client, self.environment_id)
 
     def iter_changes(self, rule_set: RuleSet) -> Iterator[Change]:
-        """Yield all kept changes, newest first (U17). The archive is read only after the recent changes are used up."""
+        """Yield all kept changes, newest first. The archive is read only after the recent changes are used up."""
         yield from reversed(rule_set.history)
         first_revision = rule_set.history[0].revision if rule_set.history else rule_set.revision + 1
         if last_archived := min(rule_set.archived_revision, first_revision - 1):
             yield from self.archive.iter_changes(last_archived)
 
     def find_last_changes(self, rule_set: RuleSet, blocks: Mapping[BlockID, Json]) -> dict[BlockID, Change]:
-        """Return the change that gave each of these values or raw overrides its current content (U17).
+        """Return the change that gave each of these values or raw overrides its current content.
 
         A block is omitted if that change is unknown. Syncs are not recorded as changes, and neither are the writes of
         other tools to an external ConfigDB.

@@ -1,4 +1,4 @@
-"""Check new service option values against the services on the nodes before storing a change (U38).
+"""Check new service option values against the services on the nodes before storing a change.
 
 This module controls the flow. ``option_validation`` turns the nodes' responses into errors and warnings.
 """

@@ -1,4 +1,4 @@
-"""Check new rules for likely mistakes, and convert their values to the expected type (U25).
+"""Check new rules for likely mistakes, and convert their values to the expected type.
 
 This module performs no I/O.
 """
@@ -235,7 +235,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
 
 
 def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:
-    """Raise ``InvalidRuleError`` if a rule sets an option for a service that is on none of the selected nodes (F10)."""
+    """Raise ``InvalidRuleError`` if a rule sets an option for a service that is on none of the selected nodes."""
     pairs_by_key: dict[KeyPath, list[tuple[NodeData, Rule]]] = defaultdict(list)
     for proposal in proposals:
         if not proposal.new_node:
@@ -288,7 +288,7 @@ def validate_and_convert_value(
         rules: The current rules. A key that one of these rules added is treated as existing.
         sample_documents: Documents in which to find similar keys. They are read only if the key is unknown.
         reader_map: The tasks that may read each key. A top-level key is treated as existing if a task on these nodes
-            may read it (U33).
+            may read it.
 
     Returns:
         The proposed rule, in which only the value may have changed.

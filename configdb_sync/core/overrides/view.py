@@ -1,4 +1,4 @@
-"""Read-only access to an environment's overrides and their state on each node (U29, U32)."""
+"""Read-only access to an environment's overrides and their state on each node."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ class OverrideView:
             yield replace(data, ledger=replace(data.ledger, synced=synced), last_synced=data.ledger.synced)
 
     def summarize_holds(self, rule_set: RuleSet) -> HoldSummary:
-        """Return the changes that are held on at least one node (U39)."""
+        """Return the changes that are held on at least one node."""
         nodes = [node for node in self.inventory.nodes if rule_set.holds and node.id not in self.inventory.removed_ids]
         return HoldSummary.build(
             [render(data, rule_set, self.now).held for data in self.read_nodes(nodes, rule_set.watched_keys)]
@@ -203,7 +203,7 @@ class OverrideView:
     def list_key_states(
         self, skipped_ids: Collection[str] = (), on_rendering: Callable[[Rendering], None] = lambda _: None
     ) -> list[KeyState]:
-        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
+        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids``."""
         rule_set = self.storage.read_rules()
         nodes = [node for node in self.inventory.nodes if node.id not in skipped_ids]
         nodes = self._select_overridden_nodes(nodes, rule_set)

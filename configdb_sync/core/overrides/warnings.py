@@ -129,7 +129,7 @@ def find_state_warnings(
 
 
 def advise_forgetting(node_name: str) -> str:
-    """Return the hint for deleting the overrides of a node that no longer exists (U48)."""
+    """Return the hint for deleting the overrides of a node that no longer exists."""
     node = shlex.quote(node_name)
     return f"delete its overrides with `configdb-sync node forget --node {node} --delete --remove-overrides`"
 
@@ -154,7 +154,7 @@ def describe_unfinished_change(key: KeyPath) -> str:
 
 
 def find_hold_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each change that is held on the node because its rollout has not succeeded (U39)."""
+    """Yield a warning for each change that is held on the node because its rollout has not succeeded."""
     held = rendering.held
     for failure in held.failures:
         subject = describe_change(failure.key) + ("" if failure.unstoppable else " is held, because it")
@@ -170,7 +170,7 @@ def find_hold_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
 
 
 def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each rule that is skipped on a node because the node does not have the service (F10)."""
+    """Yield a warning for each rule that is skipped on a node because the node does not have the service."""
     for rule in rules:
         if rule.scope.matches(data.node) and is_for_missing_service(data, rule):
             message = f"{format_key(rule.key)} is skipped on nodes where its service has not been seen"
@@ -178,7 +178,7 @@ def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[Ove
 
 
 def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each ``configuration`` subkey that does not contain Puppet resources (U38).
+    """Yield a warning for each ``configuration`` subkey that does not contain Puppet resources.
 
     From Fuel 9.2 on, Fuel tasks expect the subkeys of the Hiera key ``configuration`` to contain Puppet resources. If a
     subkey contains other data, the tasks do not write new service options. This matters only for nodes with overridden
@@ -196,7 +196,7 @@ def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarni
 
 
 def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override that might be shadowed by Hiera data that is not in ConfigDB (U33).
+    """Yield a warning for each override that might be shadowed by Hiera data that is not in ConfigDB.
 
     A node's Hiera hierarchy can have entries whose contents configdb-sync has not read. If Hiera finds the key in one
     of those entries first, Puppet does not receive the override. A file can also hide a part of what Fuel's
@@ -215,7 +215,7 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
 def find_other_name_warnings(
     data: NodeData, overrides: Iterable[Rule | RawOverride], rules: Iterable[Rule]
 ) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override of a setting that tasks also read under other names (U33).
+    """Yield a warning for each override of a setting that tasks also read under other names.
 
     A name is omitted if a raw override in ``data``, or one of the active ``rules``, covers it on the node.
     """
@@ -233,7 +233,7 @@ def find_other_name_warnings(
 
 
 def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]:
-    """Yield a warning for each overridden key that was synced to a file that is no longer a data source (U7).
+    """Yield a warning for each overridden key that was synced to a file that is no longer a data source.
 
     This serves rollout plans, which use only stored data. A sync reads the file, and reports ``UndeclaredFileError``.
     """
@@ -261,7 +261,7 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
 
 
 def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each raw override whose key was probably meant as a service option or nested key (F11).
+    """Yield a warning for each raw override whose key was probably meant as a service option or nested key.
 
     For example, a raw override of ``rabbit.user`` creates a top-level key with a dot in its name. It does not change
     ``user`` in the ``rabbit`` block.
@@ -275,7 +275,7 @@ def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[Over
 
 
 def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each data source in which a service option has Puppet's ``notify`` parameter (U38).
+    """Yield a warning for each data source in which a service option has Puppet's ``notify`` parameter.
 
     From Fuel 9.2 on, Fuel tasks may fail to write new service options while ``notify`` is set. The check is skipped if
     none of ``rules`` sets a service option on the node, because the rules are then unaffected.
@@ -310,7 +310,7 @@ def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Mask
 def find_expiry_warnings(
     rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
 ) -> Iterator[OverrideWarning]:
-    """Yield a warning for each expired rule whose value the sync is about to remove from the node's files (U27)."""
+    """Yield a warning for each expired rule whose value the sync is about to remove from the node's files."""
     synced_keys = {entry.key for entry in rendering.data.ledger.synced}
     for rule in rules:
         if not (rule.is_expired(now) and rule.key in synced_keys and rule.scope.matches(rendering.data.node)):

@@ -1,4 +1,4 @@
-"""Compare the settings of nodes or environments (U26).
+"""Compare the settings of nodes or environments.
 
 This module performs no I/O.
 """

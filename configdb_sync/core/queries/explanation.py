@@ -1,4 +1,4 @@
-"""Explain a lookup by listing the documents that contain the key, and how each affects the result (U24).
+"""Explain a lookup by listing the documents that contain the key, and how each affects the result.
 
 The documents are listed in the order in which Hiera searches them.
 """
@@ -46,7 +46,7 @@ class LayerOutcome(StrEnum):
 
 
 class ExplainedChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The history entry that wrote a key to a document, or set the rule for it, such as a tool's API write (U17).
+    """The history entry that wrote a key to a document, or set the rule for it, such as a tool's API write.
 
     ``id`` is the number that ``history show`` accepts.
     """
@@ -178,7 +178,7 @@ def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, 
 
 
 def list_unevaluated(settings: NodeSettings, hiera_result: HieraResult, merge: MergeStrategy) -> tuple[str, ...]:
-    """Return the reasons why Hiera on the node may give a different result than this lookup (U33).
+    """Return the reasons why Hiera on the node may give a different result than this lookup.
 
     Each reason describes a part of the Hiera configuration that the lookup did not evaluate.
     """

@@ -1,4 +1,4 @@
-"""Determine which tasks may read a key on a node, and which merge behavior each task uses (U33).
+"""Determine which tasks may read a key on a node, and which merge behavior each task uses.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Look up a key on one or more nodes in the same way as Puppet (U24)."""
+"""Look up a key on one or more nodes in the same way as Puppet."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read node settings from ConfigDB or from Hiera files, and order them by the node's Hiera hierarchy (U24)."""
+"""Read node settings from ConfigDB or from Hiera files, and order them by the node's Hiera hierarchy."""
 
 from __future__ import annotations
 

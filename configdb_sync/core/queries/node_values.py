@@ -1,4 +1,4 @@
-"""Look up several keys on many nodes, for a tool that needs the values that Puppet reads (U46)."""
+"""Look up several keys on many nodes, for a tool that needs the values that Puppet reads."""
 
 from __future__ import annotations
 

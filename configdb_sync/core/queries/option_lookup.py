@@ -1,4 +1,4 @@
-"""Extend the lookup of a service option with the option's actual value on the nodes (U38, U40).
+"""Extend the lookup of a service option with the option's actual value on the nodes.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""The result types of ``lookup``, ``find`` and ``compare`` (U24, U26)."""
+"""The result types of ``lookup``, ``find`` and ``compare``."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class LookupResult(NoTruthValue):
     """The result of looking up a key as Puppet would.
 
     Use the ``value`` attribute to get the value. Using the result itself as a condition, or comparing it with a value,
-    raises ``TypeError``. Otherwise, ``if result:`` would succeed even if the value were ``False`` (F11).
+    raises ``TypeError``. Otherwise, ``if result:`` would succeed even if the value were ``False``.
 
     Attributes:
         node_ids: The selected nodes, which all have the same value.

@@ -1,4 +1,4 @@
-"""Search node settings for keys and values (U26).
+"""Search node settings for keys and values.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Search an environment's stored values and overrides, to show at which levels a key is set (U16)."""
+"""Search an environment's stored values and overrides, to show at which levels a key is set."""
 
 from __future__ import annotations
 

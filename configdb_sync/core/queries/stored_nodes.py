@@ -1,4 +1,4 @@
-"""Search and compare the node settings stored in ConfigDB (U26)."""
+"""Search and compare the node settings stored in ConfigDB."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Find the manifests to scan, and scan them unless the cache is current (U33)."""
+"""Find the manifests to scan, and scan them unless the cache is current."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The reader map, which relates Hiera keys to the tasks that may read them (U33).
+"""The reader map, which relates Hiera keys to the tasks that may read them.
 
 The map is approximate. The scan ignores conditions in the manifests, and a task that looks up a block may not use every
 key in it. The map can show that a task may read a key, or that no reader was found, but it cannot prove either that a

@@ -1,4 +1,4 @@
-"""Find the tasks that cannot run before the ``main`` stage, which writes the overrides (U48).
+"""Find the tasks that cannot run before the ``main`` stage, which writes the overrides.
 
 Such a task is called *late*. Making the stage wait for a late task creates a loop, and Fuel then deploys nothing.
 

@@ -27,7 +27,7 @@ _SourceFile: TypeAlias = tuple[str, _Parser]
 
 
 def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: TaskList) -> ReaderMap:
-    """Scan the tasks to find out which keys they may read (U33).
+    """Scan the tasks to find out which keys they may read.
 
     Code that cannot be scanned is reported in the result and does not raise an error.
     """

@@ -1,4 +1,4 @@
-"""Compare two documents key by key, with secrets masked (U20)."""
+"""Compare two documents key by key, with secrets masked."""
 
 from __future__ import annotations
 

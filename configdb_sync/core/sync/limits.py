@@ -1,4 +1,4 @@
-"""Stop a sync if it runs out of time (U2, F5), loses its lock, or cannot reach the server."""
+"""Stop a sync if it runs out of time, loses its lock, or cannot reach the server."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ class CircuitBreaker:
     def record_failure(self, error: ConfigDBSyncError) -> None:
         """Count a failure, and raise ``error`` if the sync must stop.
 
-        Otherwise, clear the error's traceback to free memory (U13).
+        Otherwise, clear the error's traceback to free memory.
         """
         if isinstance(error, AccessError | StateError):
             raise error

@@ -1,4 +1,4 @@
-"""Run a sync while holding the environment lock, and update the sync history and approvals (U14, RUN-01)."""
+"""Run a sync while holding the environment lock, and update the sync history and approvals."""
 
 from __future__ import annotations
 

@@ -63,7 +63,7 @@ def plan_node(context: RunContext, snapshot: NodeSnapshot | NodeError) -> NodeWo
 
 
 def _awaits_globals_task(context: RunContext, snapshot: NodeSnapshot) -> bool:
-    """Return whether a node's first deployment since its installation ended before the ``globals`` task (U48).
+    """Return whether a node's first deployment since its installation ended before the ``globals`` task.
 
     Syncing such a node would report its missing files as edits, or create them only to hold overrides.
     """

@@ -36,11 +36,11 @@ class RunOptions:
     """The options for a sync run.
 
     Attributes:
-        environment: The environment ID. It must match the ID in each node's files (U4).
+        environment: The environment ID. It must match the ID in each node's files.
         nodes: The IDs of the nodes to process. If empty, all nodes are processed.
         within: If set, only nodes with these IDs are processed. Unlike ``nodes``, it may list offline or removed nodes.
         levels: The hierarchy as (level name, template) pairs, from the outermost level to the node level.
-        data_sources: Entries to add to the default list of data sources (U7).
+        data_sources: Entries to add to the default list of data sources.
         remembers_data_sources: Whether ``data_sources`` was given for this command, so that later syncs must reuse it.
         parallel: The number of nodes to process concurrently.
         unsafe_share: The fraction of a document's keys, from 0 to 1, that may be removed without approval.
@@ -68,7 +68,7 @@ class RunOptions:
         self.addresses.validate()
 
     def with_remembered_data_sources(self, remembered: Sequence[str]) -> RunOptions:
-        """Return the options with the entries that an earlier sync was given, unless this sync has its own (U7).
+        """Return the options with the entries that an earlier sync was given, unless this sync has its own.
 
         Entries that conflict with the settings are dropped, because they must not fail a stage.
         """

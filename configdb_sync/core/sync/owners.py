@@ -1,4 +1,4 @@
-"""The interface between a sync and the tenant registry (T, S8)."""
+"""The interface between a sync and the tenant registry."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
-"""The sync plan, which lists the uploads and file writes for each node and data source (U20).
+"""The sync plan, which lists the uploads and file writes for each node and data source.
 
 A plan contains only digests and masked changes, so it is safe to store and display.
 
 An operator who has reviewed a plan can *pin* a sync to it by passing the plan's digest. The sync then stops if its
 changes would differ from the reviewed changes. It checks this before it starts, and again for each node (see
-``ExpectedPlan``, RUN-07).
+``ExpectedPlan``).
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class DocumentChange:
         file_changes: The changes to the data in the file.
         updates_overrides: Whether the override blocks rendered from rules will change.
         node_changes: The manual edits of the file since the last sync. An edit that is uploaded also appears in
-            ``value_changes``. An edit of an overridden key is never uploaded (U36).
+            ``value_changes``. An edit of an overridden key is never uploaded.
         has_earlier_values: Whether the values from before ``node_changes`` are known. A new file has none.
     """
 

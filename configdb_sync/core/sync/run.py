@@ -1,7 +1,7 @@
-"""Coordinate a sync: select the nodes, process each node, and store the results (U4).
+"""Coordinate a sync: select the nodes, process each node, and store the results.
 
 Start at ``sync_node``, which takes one node through the four steps of the task ``upload_data_to_configdb``. Nodes are
-read sequentially and processed in parallel. Only a few nodes are in memory at a time (U13).
+read sequentially and processed in parallel. Only a few nodes are in memory at a time.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ T = TypeVar("T")
 
 
 def sync_node(context: RunContext, files: NodeSnapshot | NodeError, on_plan: Callable[[NodeWork], None]) -> NodeReport:
-    """Sync one node with ConfigDB, and return a report that includes any failures (U6 to U10).
+    """Sync one node with ConfigDB, and return a report that includes any failures.
 
     Args:
         context: The settings and connections of the sync.
@@ -109,8 +109,8 @@ class Run(RunInputs):
         journal: Records each finished node, and determines the order in which nodes are processed.
         deadline: The time limit, or None for no limit.
         can_forget_nodes: Whether removed nodes can be detected reliably. If so, hints may suggest ``node forget``.
-        tracker: Tracks the deployment state of the overrides that the sync writes (U34).
-        update_holds: Calls ``HoldEditor.update`` under the sync's lock (U39). Its argument is a
+        tracker: Tracks the deployment state of the overrides that the sync writes.
+        update_holds: Calls ``HoldEditor.update`` under the sync's lock. Its argument is a
             ``WriteAccess.check_writable``.
     """
 
@@ -129,11 +129,11 @@ class Run(RunInputs):
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
-        """Nailgun's status of each node before the run, by node ID (U14). None if Nailgun is not configured."""
+        """Nailgun's status of each node before the run, by node ID. None if Nailgun is not configured."""
         return None if self.node_list is None else self.node_list.statuses
 
     def plan(self) -> Plan:
-        """Return the changes that a sync would make now, without applying them (U20).
+        """Return the changes that a sync would make now, without applying them.
 
         Raises:
             SettingsError: The nodes cannot be listed.

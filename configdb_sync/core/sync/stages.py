@@ -1,7 +1,7 @@
-"""Decide whether a sync fails its Fuel deployment stage, and format the stage log (U2, U14, U34, F3, F5, F6).
+"""Decide whether a sync fails its Fuel deployment stage, and format the stage log.
 
 Two kinds of problem can fail a stage: a node being deployed could receive wrong values, or ConfigDB is unusable. The
-``failure_policy`` setting controls which of these problems are fatal (F8). All of this logic is in this module, and
+``failure_policy`` setting controls which of these problems are fatal. All of this logic is in this module, and
 ``docs/reference/plugin.md`` summarizes it in a table.
 
 The stage log is world-readable, so it never contains values. Its last line tells the operator what to do next.
@@ -85,7 +85,7 @@ def apply_policy_to_report(
 
 
 def may_cause_wrong_values(problem: ConfigDBSyncError, node: NodeReport, stage: Stage) -> bool:
-    """Return whether ``problem`` could cause Puppet to read wrong values on the node (F8)."""
+    """Return whether ``problem`` could cause Puppet to read wrong values on the node."""
     plan = node.plan
     # The Hiera backend is off from the start of a deployment until the `main` stage has finished.
     reads_configdb = plan.uses_hiera_backend and stage is not Stage.PRE
@@ -165,7 +165,7 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
 
 
 def format_missing_log(result: StageResult) -> str:
-    """Return the only log line of a stage whose report could not be formatted (U44)."""
+    """Return the only log line of a stage whose report could not be formatted."""
     status = "warning" if result.exit_code is ExitCode.OK else "failed"
     return (
         f"{status}: the sync has ended, but its log is missing because of an internal error; run `configdb-sync status`"

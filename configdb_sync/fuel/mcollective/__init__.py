@@ -1,1 +1,1 @@
-"""An MCollective client. This package implements only the protocol and is independent of Fuel and Hiera (U8, U10)."""
+"""An MCollective client. This package implements only the protocol and is independent of Fuel and Hiera."""

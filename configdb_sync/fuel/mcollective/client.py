@@ -1,4 +1,4 @@
-"""The RPC client: sends requests to agents, matches replies to nodes, and resends after a reconnect (U8, U14)."""
+"""The RPC client: sends requests to agents, matches replies to nodes, and resends after a reconnect."""
 
 from __future__ import annotations
 

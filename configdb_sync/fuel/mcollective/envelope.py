@@ -36,7 +36,7 @@ from configdb_sync.fuel.mcollective.marshal import (
 IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
 CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
 FUEL_TTL_SECONDS = 4294957
-"""The maximum age of a request. This is Fuel's value, which is effectively unlimited (BUS-11)."""
+"""The maximum age of a request. This is Fuel's value, which is effectively unlimited."""
 
 PING, PONG = String(b"ping", UTF_8), String(b"pong", UTF_8)
 
@@ -163,7 +163,7 @@ def is_pong(body: bytes) -> bool:
 
 
 def encode(raw: bytes, *, use_base64: bool) -> bytes:
-    """Encode a message for sending, in base64 if the bus is configured for it (BUS-13)."""
+    """Encode a message for sending, in base64 if the bus is configured for it."""
     return base64.b64encode(raw) if use_base64 else raw
 
 

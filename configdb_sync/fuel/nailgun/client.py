@@ -1,4 +1,4 @@
-"""The Nailgun API client (U4, U12, U14, U21, U29, U34).
+"""The Nailgun API client.
 
 The client mostly reads. It writes to Nailgun only to manage dashboard links, notifications and task runs. A transaction
 is Nailgun's term for a job, such as a deployment.
@@ -183,7 +183,7 @@ class NailgunClient:
         return self._get_required("/api/clusters", model.parse_cluster_ids)
 
     def is_cluster_deleted(self, env: int) -> bool:
-        """Return whether Nailgun confirms that the environment does not exist (R8).
+        """Return whether Nailgun confirms that the environment does not exist.
 
         Raises ``NailgunResponseError`` for a 404 response that lacks Nailgun's error message, such as a 404 from a
         proxy.
@@ -219,7 +219,7 @@ class NailgunClient:
         """Verify with a second, independent request that ``node_ids`` includes all of an environment's nodes.
 
         A node that is missing from Nailgun's node list has normally been removed. However, the response could also have
-        been empty or outdated, or a 404 from a proxy. Call this method before deleting a missing node's data (R8).
+        been empty or outdated, or a 404 from a proxy. Call this method before deleting a missing node's data.
 
         Raises:
             NailgunResponseError: The second request returned additional nodes, or a 404.
@@ -235,7 +235,7 @@ class NailgunClient:
             )
 
     def get_plugin_settings(self, env: int, plugin: str) -> PluginSettings | None:
-        """Return a plugin's settings in an environment, or None if the plugin is not available there (U3)."""
+        """Return a plugin's settings in an environment, or None if the plugin is not available there."""
         # Wrap the result in a tuple, because a bare None would be mistaken for a 404 response.
         (settings,) = self._get_cluster_resource(
             env, "attributes", lambda body: (model.parse_plugin_settings(body, plugin),)
@@ -243,7 +243,7 @@ class NailgunClient:
         return settings
 
     def get_secret_fields(self, env: int) -> frozenset[tuple[str, ...]]:
-        """Return the keys of the environment and plugin settings that the Fuel UI treats as secret (YAML-20)."""
+        """Return the keys of the environment and plugin settings that the Fuel UI treats as secret."""
         return self._get_cluster_resource(env, "attributes", model.parse_cluster_secret_fields)
 
     def get_node_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
@@ -262,7 +262,7 @@ class NailgunClient:
         return frozenset().union(nic_fields or (), bond_fields or ())
 
     def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
-        """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
+        """Return the data that Nailgun would deploy to the given nodes now, by node ID.
 
         The result omits the master, as well as any node that has no deployment data.
         """

@@ -1,4 +1,4 @@
-"""Creates a Nailgun client from a URL, a CA file and credentials in environment variables (U3, U12)."""
+"""Creates a Nailgun client from a URL, a CA file and credentials in environment variables."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def connect(
             certificate is trusted. The host name is then not verified, because a master has several names and its
             certificate lists only one.
         has_timed_out: An event that is set when a request times out. All clients that share the event then fail
-            immediately instead of waiting for Nailgun again (F8). A timeout that is shorter than the default does not
+            immediately instead of waiting for Nailgun again. A timeout that is shorter than the default does not
             set the event, because the master may just be busy.
 
     Raises:

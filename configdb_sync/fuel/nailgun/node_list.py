@@ -98,7 +98,7 @@ class NailgunNodeList:
 
     @property
     def statuses(self) -> Mapping[str, str]:
-        """Each node's status by node ID (U14)."""
+        """Each node's status by node ID."""
         return {node.uid: node.status for node in self.nodes}
 
     @property
@@ -123,7 +123,7 @@ class NailgunNodeList:
         return tuple(node.uid for node in self._by_fqdn.get(fqdn.lower(), ()))
 
     def check_node_identity(self, uid: str, fqdn: str | None) -> None:
-        """Raise ``NodeError`` unless Nailgun has exactly one node with this FQDN, and its ID is ``uid`` (U4)."""
+        """Raise ``NodeError`` unless Nailgun has exactly one node with this FQDN, and its ID is ``uid``."""
         environment_label = f"environment {self.environment} of Nailgun {self.url}"
         if uid == MASTER_UID:
             raise NodeError("this is the Fuel Master, not a node", hint="exclude the master from the sync")
@@ -143,7 +143,7 @@ class NailgunNodeList:
             )
 
     def check_roles(self, uid: str, claimed_roles: Sequence[str], denied_roles: Collection[str] = ()) -> RoleCheck:
-        """Compare the roles in a node's files (``claimed_roles``) with the roles assigned in Nailgun (U4).
+        """Compare the roles in a node's files (``claimed_roles``) with the roles assigned in Nailgun.
 
         A claimed role is accepted if Nailgun has assigned it to the node, even if it is not deployed yet.
 

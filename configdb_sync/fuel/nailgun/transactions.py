@@ -1,4 +1,4 @@
-"""Nailgun's deployment tasks, transactions and task history, and the parsers for their JSON (U34).
+"""Nailgun's deployment tasks, transactions and task history, and the parsers for their JSON.
 
 A transaction is a Nailgun job, such as a deployment. A deployment can consist of a parent transaction and a child
 transaction that runs the tasks.
@@ -82,7 +82,7 @@ class Transaction:
     ended_at: float | None = None
 
     def was_running_at(self, moment: float) -> bool:
-        """Return whether the transaction's timestamps show that it was running at the given Unix time (U38)."""
+        """Return whether the transaction's timestamps show that it was running at the given Unix time."""
         if self.started_at is None or moment < self.started_at:
             return False
         return self.is_running or (self.ended_at is not None and moment <= self.ended_at)

@@ -1,4 +1,4 @@
-"""Node health checks, and the parsers for their untrusted output (U37, U43).
+"""Node health checks, and the parsers for their untrusted output.
 
 Each check reports on *health items*. A health item is a string that identifies one monitored component, such as
 ``nova-compute`` or ``haproxy:glance-api``. ``HealthSample`` lists all kinds of items. This module performs no I/O.
@@ -99,7 +99,7 @@ class HealthSample:
 
     - Services: the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION``,
       ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` and ``mongodb:member``.
-    - Readiness probes (U43): ``api:NAME``, ``database:PROGRAM``, ``router:ID``, ``dhcp:NETWORK_ID``,
+    - Readiness probes: ``api:NAME``, ``database:PROGRAM``, ``router:ID``, ``dhcp:NETWORK_ID``,
       ``bridge:external``, ``volume:BACKEND`` and ``galera:synced``.
 
     An item whose state is uncertain appears in neither ``healthy`` nor ``unhealthy``.
@@ -143,12 +143,12 @@ class HealthSample:
         return self.unhealthy.union(self.reasons)
 
     def list_probed(self, programs: Collection[str]) -> frozenset[str]:
-        """Return the API, database and volume backend items of the given programs, whether healthy or not (U43)."""
+        """Return the API, database and volume backend items of the given programs, whether healthy or not."""
         items = self.broken.union(self.healthy)
         return frozenset(item for item in items if is_own_probe(item) and get_program(item) in programs)
 
     def list_unassigned(self, items: Iterable[str]) -> frozenset[str]:
-        """Return the routers and DHCP servers in ``items`` that are no longer assigned to this node (U43).
+        """Return the routers and DHCP servers in ``items`` that are no longer assigned to this node.
 
         They have been deleted, disabled or moved to another node.
         """

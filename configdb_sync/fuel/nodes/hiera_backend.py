@@ -1,4 +1,4 @@
-"""Removes the Hiera backend from nodes, using the same Ruby code as the ``configdb_hiera_off`` task (U15).
+"""Removes the Hiera backend from nodes, using the same Ruby code as the ``configdb_hiera_off`` task.
 
 The code is sent with the command, so the removal does not depend on the plugin being installed on the node.
 """

@@ -1,4 +1,4 @@
-"""Access to nodes over MCollective, using only the agents that Fuel already installs (U8, U10).
+"""Access to nodes over MCollective, using only the agents that Fuel already installs.
 
 The agents are ``execute_shell_command`` and ``uploadfile``. ``check_over_bus`` checks each node's agents, settings
 files and clock without writing anything.

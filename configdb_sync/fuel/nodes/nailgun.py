@@ -1,4 +1,4 @@
-"""Presents Nailgun's deployment data as read-only node files (U21).
+"""Presents Nailgun's deployment data as read-only node files.
 
 Each node has one file, ``astute.yaml``, with the content that Fuel 9 would upload, serialized as JSON.
 ``core.sync.read.from_nailgun`` splits it into the data sources of the Fuel 10 layout.
@@ -110,11 +110,11 @@ class NailgunNodes:
                 yield NodeSnapshot(node_id, {ASTUTE_FILE: build_document_file(ASTUTE_FILE, document)}, {})
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        """Always raise ``NodeFileError``, because Nailgun's data is read-only (U21)."""
+        """Always raise ``NodeFileError``, because Nailgun's data is read-only."""
         raise NodeFileError("Nailgun's deployment data is read-only", node=node_id, file=path)
 
     def remove(self, node_id: str, expected: NodeFile) -> None:
-        """Always raise ``NodeFileError``, because Nailgun's data is read-only (U21)."""
+        """Always raise ``NodeFileError``, because Nailgun's data is read-only."""
         raise NodeFileError("Nailgun's deployment data is read-only", node=node_id, file=expected.path)
 
 

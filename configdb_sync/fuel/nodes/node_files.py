@@ -133,7 +133,7 @@ DIRECTORY_LOCATION_PREFIX = "directory:"
 
 
 class Nodes(Protocol):
-    """Reads and writes the files of an environment's nodes (U8, U10)."""
+    """Reads and writes the files of an environment's nodes."""
 
     @property
     def location(self) -> str:

@@ -1,4 +1,4 @@
-"""Requests and replies for ``describe_options.py``, which looks up option definitions on a node (U38).
+"""Requests and replies for ``describe_options.py``, which looks up option definitions on a node.
 
 An option is identified by a Puppet resource type, such as ``nova_config``, and a title, such as ``DEFAULT/debug``.
 """
@@ -67,7 +67,7 @@ OptionDescriptions: TypeAlias = Mapping[OptionQuery, OptionDescription | NodeErr
 
 
 class RejectedLine(msgspec.Struct, frozen=True):
-    """A configuration file line with a value that the service would reject (U40).
+    """A configuration file line with a value that the service would reject.
 
     ``number`` is the line number, starting at 1. ``fault`` describes the problem, as in ``is not a valid Integer``.
     """

@@ -1,4 +1,4 @@
-"""Look up the current values and the definitions of service options on the nodes (U38, U40).
+"""Look up the current values and the definitions of service options on the nodes.
 
 An option belongs to a *target file*, such as ``nova.conf`` for ``nova_config``, but a daemon may read other
 configuration files too. In this module, a *title* is an option name in ``SECTION/OPTION`` form.

@@ -1,4 +1,4 @@
-"""Parse the state of a Pacemaker cluster, as reported by one of its nodes (U37).
+"""Parse the state of a Pacemaker cluster, as reported by one of its nodes.
 
 The parser must work with Pacemaker 1.1.12, so it does not rely on fields that later versions added to the status
 output, such as fail counts and bans. This module performs no I/O.

@@ -1,4 +1,4 @@
-"""Definitions for the readiness checks, which verify that a running service actually works (U43).
+"""Definitions for the readiness checks, which verify that a running service actually works.
 
 ``remote/scripts/probes.py`` runs the checks on a node, and the ``health`` module parses the output into health items,
 such as ``api:glance-api``. This module performs no I/O.

@@ -1,4 +1,4 @@
-"""Selects the nodes to sync (U4, U14, F6).
+"""Selects the nodes to sync.
 
 All of a master's nodes share one message bus, including nodes in other environments, spare nodes, and nodes that are
 provisioned but have never been deployed. Only the environment's deployed nodes have settings to sync.

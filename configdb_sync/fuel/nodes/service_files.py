@@ -1,4 +1,4 @@
-"""Requests and replies for reading and editing service configuration files on nodes (U40).
+"""Requests and replies for reading and editing service configuration files on nodes.
 
 The ``read_files.py`` and ``edit_files.py`` scripts handle the requests. A *title* is an option name in
 ``SECTION/OPTION`` form. This module performs no I/O.
@@ -58,7 +58,7 @@ class Daemon(msgspec.Struct, frozen=True):
         paths: The daemon's configuration files, in command-line order. Later files take precedence.
         changed_paths: The configuration files that have changed since the daemon started.
         started_at: The Unix time at which the daemon started, according to the node's clock.
-        is_idle: Whether the daemon is an L3 or DHCP agent without any routers or networks (U43).
+        is_idle: Whether the daemon is an L3 or DHCP agent without any routers or networks.
     """
 
     name: _Name
@@ -79,7 +79,7 @@ class ServiceFile(msgspec.Struct, frozen=True):
         originals: The original values of the requested options, by title, if the node has a backup of them.
         unsupervised: The service's programs that run as root or as the service's user without a known supervisor, for
             example because they were started manually. They are reported to the operator, but are not included in
-            ``daemons`` (U41).
+            ``daemons``.
         changed_at: The Unix time at which the file last changed, according to the node's clock.
     """
 

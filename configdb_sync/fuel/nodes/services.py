@@ -1,4 +1,4 @@
-"""Check and restart the services on nodes over MCollective (U34, U37)."""
+"""Check and restart the services on nodes over MCollective."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ class NodeServices:
     def describe_options(
         self, queries: Mapping[str, Sequence[OptionQuery]]
     ) -> dict[str, OptionDescriptions | NodeError]:
-        """Look up option definitions and validate proposed values, using each node's installed services (U38)."""
+        """Look up option definitions and validate proposed values, using each node's installed services."""
         requests = {node_id: build_describe_requests(group) for node_id, group in queries.items()}
         return self._call_with_values(
             "describe",
@@ -116,7 +116,7 @@ class NodeServices:
     def read_files(
         self, titles: Mapping[str, Mapping[str, Collection[str]]]
     ) -> dict[str, Mapping[str, ServiceFile] | NodeError]:
-        """Read options from service configuration files, with one request per node (U40).
+        """Read options from service configuration files, with one request per node.
 
         Args:
             titles: The options to read, by node ID and resource type.
@@ -136,7 +136,7 @@ class NodeServices:
     def find_rejected_lines(
         self, files: Mapping[str, Mapping[str, ServiceFile]]
     ) -> dict[str, list[RejectedLine] | NodeError]:
-        """Return the configuration lines that the installed services would reject (U40).
+        """Return the configuration lines that the installed services would reject.
 
         ``files`` contains results from ``read_files``. A file is validated only if it has changed since one of its
         daemons started, because the running daemons have already accepted the unchanged files.
@@ -161,7 +161,7 @@ class NodeServices:
     def back_up_files(
         self, titles: Mapping[str, Mapping[str, Collection[str]]], originals: Mapping[str, Collection[OptionName]]
     ) -> dict[str, NodeError | None]:
-        """Back up configuration files on the nodes, and delete the previous backups (U40).
+        """Back up configuration files on the nodes, and delete the previous backups.
 
         There are two kinds of backup. A file backup lets ``restore_files`` roll back the next edit. An option backup
         preserves an option's original value, so that ``write_options`` can revert the option later.
@@ -178,7 +178,7 @@ class NodeServices:
         return self._run("python", arguments, _parse_success, self.timeout)
 
     def write_options(self, writes: Mapping[str, OptionWrites]) -> dict[str, NodeError | None]:
-        """Write option values to the configuration files on each node (U40).
+        """Write option values to the configuration files on each node.
 
         Missing files are skipped. If writing a file fails, the file is left unchanged.
         """
@@ -187,7 +187,7 @@ class NodeServices:
         return self._call_with_values("write", requests, uploads, _parse_success, self.timeout)
 
     def restore_files(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
-        """Restore configuration files from the backups that ``back_up_files`` created (U40).
+        """Restore configuration files from the backups that ``back_up_files`` created.
 
         Normally, the whole file is restored. If someone has since changed other parts of it, those edits are preserved,
         and only the given options are restored.

@@ -1,4 +1,4 @@
-"""Decide whether Pacemaker, Apache or the init system restarts each program on a node (U37).
+"""Decide whether Pacemaker, Apache or the init system restarts each program on a node.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Reads every ``*.yaml`` file below the Hiera directory of a local node tree (F10).
+"""Reads every ``*.yaml`` file below the Hiera directory of a local node tree.
 
 Reads are limited in size, never open devices, and never return a partially written file.
 """

@@ -1,4 +1,4 @@
-"""Atomically replaces, creates and removes files in a local node tree (FILE-01, FILE-02, R3).
+"""Atomically replaces, creates and removes files in a local node tree.
 
 New content is written to a temporary file with mode 0600 in the same directory. That file receives the old file's
 attributes, and is then verified and renamed, so other processes see either the old or the new file. If the process is

@@ -1,4 +1,4 @@
-"""Create the TLS certificate for the APIs on a Fuel master (U12).
+"""Create the TLS certificate for the APIs on a Fuel master.
 
 The Fuel UI's certificate cannot be reused. It lists the master's IP addresses as DNS names, so clients such as ``curl``
 reject it.

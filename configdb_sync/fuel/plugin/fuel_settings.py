@@ -1,4 +1,4 @@
-"""Read the plugin's settings on a Fuel master and convert them to settings layers (U3, F3).
+"""Read the plugin's settings on a Fuel master and convert them to settings layers.
 
 Fuel writes each environment's settings to a YAML file on the master. In that file, the plugin's attributes are stored
 as plain values under the plugin's name. The ``metadata`` entry is copied verbatim, and contains Nailgun's internal keys
@@ -127,7 +127,7 @@ class Master:
             return None
 
     def read_client_credentials(self) -> dict[str, str]:
-        """Return the credentials from root's ``fuel`` client configuration as ``OS_*`` variables (F7).
+        """Return the credentials from root's ``fuel`` client configuration as ``OS_*`` variables.
 
         The result is empty if the credentials are missing or invalid.
         """
@@ -285,7 +285,7 @@ _OPTIONAL_ATTRIBUTE_PARSERS = {
 
 
 def select_attributes(section: PluginSection) -> tuple[dict[str, Any], list[SettingsError]]:
-    """Filter out unused and invalid plugin attributes, and return an (attributes, errors) pair (F7).
+    """Filter out unused and invalid plugin attributes, and return an (attributes, errors) pair.
 
     An attribute is unused if another attribute makes it irrelevant. For example, ``ca_file`` is unused if
     ``verify_tls`` is false.
@@ -429,7 +429,7 @@ def load_plugin_layers(
 
 
 def add_client_credentials(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:
-    """Fill in missing settings with the ``fuel`` client's credentials and the master's URLs (F7).
+    """Fill in missing settings with the ``fuel`` client's credentials and the master's URLs.
 
     No defaults are added if the settings point to Keystone or Nailgun on another machine, because the credentials must
     not be sent there.
@@ -475,7 +475,7 @@ def _drop_incomplete_credentials(settings: Settings, plugin_origins: Collection[
 
 
 def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str, str]) -> Settings:
-    """Return the settings with the defaults that are needed to authenticate to the master's Keystone (F6).
+    """Return the settings with the defaults that are needed to authenticate to the master's Keystone.
 
     ``environ`` is the process environment, which is used to locate ``clouds.yaml``.
     """

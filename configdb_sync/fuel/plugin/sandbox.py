@@ -1,4 +1,4 @@
-"""Predict whether a service can use a file or an address from inside its systemd unit (U3).
+"""Predict whether a service can use a file or an address from inside its systemd unit.
 
 The units run as root, but without capabilities, with a private ``/tmp`` and with read-only system directories. A path
 that works in a root shell may therefore fail in the service. Access cannot be tested directly, because systemd 219

@@ -1,4 +1,4 @@
-"""``requests`` adapters that enforce a total deadline and upgrade to TLS before sending secrets (RUN-05, U12).
+"""``requests`` adapters that enforce a total deadline and upgrade to TLS before sending secrets.
 
 A socket timeout restarts with every byte received, so a server that sends bytes slowly could delay a call forever.
 These adapters limit each read, including the headers, to the time that remains for the whole call.

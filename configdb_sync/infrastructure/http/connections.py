@@ -1,4 +1,4 @@
-"""The HTTP transport, which enforces a deadline for each request (RUN-05).
+"""The HTTP transport, which enforces a deadline for each request.
 
 This module is separate from ``transport`` because the ``requests`` library is slow to import, and not every command
 needs it.
@@ -30,10 +30,10 @@ class HttpTransport:
     Args:
         workers: The number of connections to keep open.
         ca_file: Replaces the system's CA certificates.
-        insecure: Disables certificate verification. Pass True only if the user explicitly requested it (U12).
+        insecure: Disables certificate verification. Pass True only if the user explicitly requested it.
         ignore_hostname: Skips the host name check, because ``ca_file`` is the server's own certificate.
         ca_option: The option that sets the CA file, for use in hints.
-        upgrade_to_tls: Switches to HTTPS before sending a token if a non-loopback HTTP URL redirects there (U12).
+        upgrade_to_tls: Switches to HTTPS before sending a token if a non-loopback HTTP URL redirects there.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""Calls to a JSON API, with authentication, retries, redirects and error mapping (U13, RUN-05 to RUN-07)."""
+"""Calls to a JSON API, with authentication, retries, redirects and error mapping."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
 
 
 def may_have_taken_effect(status: int | None) -> bool:
-    """Return whether the server may have processed a failed request (RUN-07).
+    """Return whether the server may have processed a failed request.
 
     This is possible after a lost connection (``status`` is None) or a gateway error.
     """

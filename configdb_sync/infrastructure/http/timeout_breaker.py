@@ -1,4 +1,4 @@
-"""A circuit breaker that stops sending requests to a server after the first timeout (F8)."""
+"""A circuit breaker that stops sending requests to a server after the first timeout."""
 
 from __future__ import annotations
 

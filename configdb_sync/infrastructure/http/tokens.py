@@ -1,4 +1,4 @@
-"""Provide authentication tokens for HTTP requests (RUN-06).
+"""Provide authentication tokens for HTTP requests.
 
 If a server rejects a token, the token source tries to obtain a new token. Error messages never contain a token.
 """

@@ -1,4 +1,4 @@
-"""How a server's TLS certificate is verified (U12)."""
+"""How a server's TLS certificate is verified."""
 
 from __future__ import annotations
 

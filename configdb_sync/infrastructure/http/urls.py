@@ -72,7 +72,7 @@ def redact_url(url: str) -> str:
 
 
 def add_cache_buster(url: str) -> str:
-    """Add a unique query parameter to a URL, so that the response cannot come from a cache (R8).
+    """Add a unique query parameter to a URL, so that the response cannot come from a cache.
 
     ``Cache-Control`` headers are not enough. tuning-box and Nailgun do not forbid caching in their responses, and nginx
     ignores the header in requests.
@@ -86,7 +86,7 @@ def strip_cache_buster(url: str) -> str:
 
 
 def get_https_origin(url: str, location: str) -> str | None:
-    """Return the origin (``https://host:port``) of a redirect from HTTP to HTTPS, or None if it is unsafe (U12).
+    """Return the origin (``https://host:port``) of a redirect from HTTP to HTTPS, or None if it is unsafe.
 
     The next request carries secrets, so the redirect must keep the host, path and query.
     """

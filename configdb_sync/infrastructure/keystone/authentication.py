@@ -1,4 +1,4 @@
-"""Log in to Keystone v3 or v2.0 and read its service catalog (U5, U12, RUN-06)."""
+"""Log in to Keystone v3 or v2.0 and read its service catalog."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class KeystoneSession:
     """A Keystone session that provides tokens and reads the service catalog.
 
     keystoneauth1 automatically renews a token that is about to expire. ``renew`` replaces a token that a server has
-    rejected (RUN-06).
+    rejected.
 
     Attributes:
         display_url: The auth URL without credentials, for use in messages.
@@ -96,7 +96,7 @@ class KeystoneSession:
         self.call_translating_errors(lambda: self.connection.delete(url, headers=headers, authenticated=False))
 
     def find_endpoint(self, service_type: str, interface: str, region: str | None) -> str | None:
-        """Return a service's URL from the catalog, or None. Raises ``ConfigDBError`` if several match (R7)."""
+        """Return a service's URL from the catalog, or None. Raises ``ConfigDBError`` if several match."""
         endpoints = self.call_translating_errors(lambda: self._list_endpoints(service_type, interface, region))
         if len(endpoints) > 1:
             raise ConfigDBError(

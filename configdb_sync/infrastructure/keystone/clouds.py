@@ -1,4 +1,4 @@
-"""Read Keystone credentials from ``OS_*`` variables and ``clouds.yaml`` (U3, U5)."""
+"""Read Keystone credentials from ``OS_*`` variables and ``clouds.yaml``."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ class Cloud:
 
 
 def get_master_defaults(environ: Mapping[str, str], master_hosts: Collection[str]) -> dict[str, str]:
-    """Return the additional ``OS_*`` variables that are needed to authenticate on a Fuel master (U5, F6).
+    """Return the additional ``OS_*`` variables that are needed to authenticate on a Fuel master.
 
     The only such variable is ``OS_DEFAULT_DOMAIN_NAME=fuel``. It is omitted if the credentials already specify a
     domain, or if the auth URL points to a host that is not in ``master_hosts``.

@@ -1,4 +1,4 @@
-"""Log in to a service's Keystone with the password that one of its clients has sent (T12, U46)."""
+"""Log in to a service's Keystone with the password that one of its clients has sent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Register ConfigDB's service, endpoints and user in Keystone (U5). Registration is idempotent."""
+"""Register ConfigDB's service, endpoints and user in Keystone. Registration is idempotent."""
 
 from __future__ import annotations
 

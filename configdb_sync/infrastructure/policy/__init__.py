@@ -1,1 +1,1 @@
-"""Authorization with oslo.policy for the ConfigDB and tenant APIs: the enforcer and the default rules (T12, T16)."""
+"""Authorization with oslo.policy for the ConfigDB and tenant APIs: the enforcer and the default rules."""

@@ -1,4 +1,4 @@
-"""Read and validate an operator's policy file, and generate a sample file (T12, T16)."""
+"""Read and validate an operator's policy file, and generate a sample file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The default policy rules of the ConfigDB API and the tenant API (T12, T16).
+"""The default policy rules of the ConfigDB API and the tenant API.
 
 This module is cheap to import, because it does not load oslo.policy.
 """
@@ -135,7 +135,7 @@ _ROUTE_RULES = (
 
 
 def build_default_rules(admin_role: str = "admin", read_role: str | None = None) -> list[DefaultRule]:
-    """Return the default policy rules (T16).
+    """Return the default policy rules.
 
     A role grants access only if it is assigned on the service's own Keystone project, or on a project listed in
     ``--operator-projects``. Otherwise, the admin of any tenant's project would be treated as an operator.

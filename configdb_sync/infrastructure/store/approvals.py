@@ -1,4 +1,4 @@
-"""Storage for the unsafe changes that syncs have withheld, and for their one-time approvals (F5).
+"""Storage for the unsafe changes that syncs have withheld, and for their one-time approvals.
 
 When a sync withholds changes, it prints a digest that identifies the exact set of changes, including the document
 contents before and after. The operator approves the changes by their digest.

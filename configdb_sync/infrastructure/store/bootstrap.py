@@ -35,7 +35,7 @@ class TableSet:
     Attributes:
         head: The newest Alembic revision.
         version_table: The name of the table that stores the database's current revision.
-        encrypted_tables: The tables with columns that can be encrypted (U30).
+        encrypted_tables: The tables with columns that can be encrypted.
     """
 
     migrations_directory: Path

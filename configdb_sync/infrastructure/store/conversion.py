@@ -1,4 +1,4 @@
-"""Encrypts, re-encrypts or decrypts a database while it is in use (U30).
+"""Encrypts, re-encrypts or decrypts a database while it is in use.
 
 The encryption state is changed first, so that new writes use the new format. Existing rows are then converted in
 batches. Each stored value identifies its own format, so an interrupted conversion can simply be run again.

@@ -1,4 +1,4 @@
-"""Distinguish a damaged database from a database that is only unavailable (R8).
+"""Distinguish a damaged database from a database that is only unavailable.
 
 Retrying helps during an outage, but not if the database is damaged. This module builds all errors about damaged
 databases.

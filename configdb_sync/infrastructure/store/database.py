@@ -2,8 +2,8 @@
 
 Reads run without a transaction. Each write runs in one transaction (BEGIN IMMEDIATE on SQLite), and is retried from the
 start after a conflict with another writer. Errors never show parameter values, which may be passwords. PostgreSQL
-restarts and failovers are tolerated (R2; ``docs/design/storage.md``). Any operation on a damaged database raises
-``DamagedStateError`` (R8).
+restarts and failovers are tolerated (see ``docs/design/storage.md``). Any operation on a damaged database raises
+``DamagedStateError``.
 """
 
 from __future__ import annotations
@@ -253,7 +253,7 @@ class Database:
         return self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
 
     def check_health(self) -> Literal["ok", "disk-full"]:
-        """Return ``disk-full`` if the database can be read but has no space to grow (R9). No data is changed.
+        """Return ``disk-full`` if the database can be read but has no space to grow. No data is changed.
 
         Raises the error from ``error_factory`` if the database is unavailable.
         """

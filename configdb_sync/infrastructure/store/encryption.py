@@ -1,4 +1,4 @@
-"""Column types that can be encrypted, and each database's encryption state (U30).
+"""Column types that can be encrypted, and each database's encryption state.
 
 The ``ENCRYPTION_STATES`` table records whether new values must be encrypted, and database triggers reject values that
 do not match this state. If the state changes while a process is running, a trigger rejects the next write, and the

@@ -1,4 +1,4 @@
-"""Creates SQLAlchemy engines for SQLite and PostgreSQL, and tracks PostgreSQL outages (R2).
+"""Creates SQLAlchemy engines for SQLite and PostgreSQL, and tracks PostgreSQL outages.
 
 A PostgreSQL URL may list several servers, one of which is the primary. Both libpq's syntax,
 ``postgresql://user@one:5432,two:5432/name``, and SQLAlchemy's, ``?host=one:5432&host=two:5432``, are accepted. See
@@ -92,7 +92,7 @@ def parse_database_url(url_text: str, description: str) -> sqlalchemy.URL:
 
 
 def with_key_file(url_text: str, path: Path | None) -> str:
-    """Add the path of the encryption key file to a database URL (U30)."""
+    """Add the path of the encryption key file to a database URL."""
     if path is None:
         return url_text
     return f"{url_text}{'&' if '?' in url_text else '?'}{_KEY_FILE_PARAMETER}={quote(str(path.absolute()), safe='/')}"
@@ -151,7 +151,7 @@ def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engi
     """Create an engine with a pool of ``pool_size`` connections. The pool can grow to twice that size.
 
     Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created. This function and the
-    engine raise ``DamagedDatabaseError`` for a damaged database (R8).
+    engine raise ``DamagedDatabaseError`` for a damaged database.
     """
     is_postgresql = url.get_backend_name() == "postgresql"
     if is_postgresql:

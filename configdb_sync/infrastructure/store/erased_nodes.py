@@ -1,4 +1,4 @@
-"""The nodes that belong to an environment, but have no settings until Fuel deploys them (U48).
+"""The nodes that belong to an environment, but have no settings until Fuel deploys them.
 
 Fuel erases a node when it resets the environment, reinstalls the node, or stops its provisioning. A new node is in the
 same state. Such a node is marked as *erased* until it is seen with the ``globals.yaml`` of its next deployment.

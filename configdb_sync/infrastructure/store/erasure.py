@@ -1,6 +1,6 @@
 """Erase leftover copies of replaced and deleted rows from the database files.
 
-Such copies remain after a database is encrypted (U30) or a tenant is purged (T5). These functions do not require a
+Such copies remain after a database is encrypted or a tenant is purged. These functions do not require a
 database superuser. See ``docs/design/storage.md``.
 """
 

@@ -1,4 +1,4 @@
-"""The file of Fernet keys that encrypt stored data. It is kept outside the databases (U30).
+"""The file of Fernet keys that encrypt stored data. It is kept outside the databases.
 
 The file has one key per line. The first key encrypts, and any key can decrypt. Each ciphertext starts with the ID of
 its key, so an error can name a missing key. See ``docs/design/storage.md``.
@@ -46,7 +46,7 @@ class EncryptionKeyError(StateError, DontWrapMixin):
 
 
 class CorruptCiphertextError(EncryptionKeyError, DamagedStateError):
-    """Encrypted data failed its integrity check (R8)."""
+    """Encrypted data failed its integrity check."""
 
 
 @dataclass(frozen=True)
@@ -241,8 +241,7 @@ def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> Path:
     """Move a key out of the key file into a separate file, and return the path of that file.
 
     ``check_unused`` is called first, and raises an exception if the key is still in use. The key is moved rather than
-    deleted, because it may still be needed to read backups, or by another state directory that uses the same key file
-    (R8).
+    deleted, because it may still be needed to read backups, or by another state directory that uses the same key file.
 
     Raises ``SettingsError`` if the key is unknown or is the primary key, or if the key file cannot be updated.
     """

@@ -1,4 +1,4 @@
-"""Locks that allow one sync per environment at a time (U14, R9).
+"""Locks that allow one sync per environment at a time.
 
 A file lock excludes other processes on the same machine. The kernel releases it when its holder exits.
 
@@ -126,7 +126,7 @@ class Lease:
     def try_acquire(self, wait: float = 0.0) -> LeaseHolder | None:
         """Wait up to ``wait`` seconds for the lease. Return None on success, and otherwise the current holder.
 
-        An abandoned lease is taken over even if ``wait`` is 0, which takes up to ``CONFIRM_SECONDS`` longer (R9).
+        An abandoned lease is taken over even if ``wait`` is 0, which takes up to ``CONFIRM_SECONDS`` longer.
         """
         deadline = self.clock.monotonic() + wait
         while (holder := self._claim()) is not None:
@@ -241,7 +241,7 @@ def lock_environment(
 def lock_rollout(
     database: Database, directory: Path, environment_id: int, *, holder: str, host: str, clock: Clock
 ) -> Iterator[Lease]:
-    """Hold the locks that allow only one rollout per environment at a time (U34).
+    """Hold the locks that allow only one rollout per environment at a time.
 
     These locks are separate from the locks of ``lock_environment``, because the plugin's stages must be able to sync
     during a rollout. Raises ``BusyError`` immediately if another rollout is running.

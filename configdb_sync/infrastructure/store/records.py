@@ -1,4 +1,4 @@
-"""Storage for sync records (U13, U18).
+"""Storage for sync records.
 
 A *sync record* describes one Hiera file of one node as of the last sync: the uploaded document, the file's content, and
 the original text that overrides have replaced. Records are small, because they store values only for overridden keys. A
@@ -52,7 +52,7 @@ class OverriddenKey:
         node_value: The base value, which is the value without overrides.
         written_values: The values that configdb-sync has written to the file.
         unknown_leaves: The nested keys whose base value is uncertain. Their current value matches the override that
-            configdb-sync wrote, but Fuel may have since set the same value itself (U36).
+            configdb-sync wrote, but Fuel may have since set the same value itself.
     """
 
     node_value: JsonOrAbsent
@@ -76,11 +76,11 @@ class Record:
             or override. Every sync examines these keys again.
         restored: Whether the record comes from a backup, in which case the file may have changed since.
         values_before_edits: The values that keys had before they were edited outside a deployment. Only edits that a
-            sync has uploaded are included (U36).
+            sync has uploaded are included.
         awaits_regeneration: Whether Fuel has yet to regenerate ``globals``. This is the case when a deployment has
             changed the base files but has not reached the ``main`` stage.
         has_kept_changes: Whether a sync left changes in the file without uploading them. If so, the file differs from
-            the uploaded document even when it matches ``file_digests`` (U42).
+            the uploaded document even when it matches ``file_digests``.
     """
 
     values_digest: str
@@ -117,7 +117,7 @@ EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
 """The sync record of a document that does not exist. This record is never stored."""
 
 LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
-"""A placeholder for an unreadable sync record. Any value in the node's file may then be an override (R8)."""
+"""A placeholder for an unreadable sync record. Any value in the node's file may then be an override."""
 
 
 class _PackedValue(msgspec.Struct, frozen=True):
@@ -453,7 +453,7 @@ def load_environment_records(database: Database, environment_id: int) -> dict[st
 
 
 def load_edited_keys(database: Database, environment_id: int, node_id: str) -> set[KeyPath]:
-    """Return the keys that were edited on a node outside a deployment and then uploaded to ConfigDB (U36)."""
+    """Return the keys that were edited on a node outside a deployment and then uploaded to ConfigDB."""
     records = _load_newest_records(database, environment_id, node_id)
     return {key for record in records.values() for key in record.values_before_edits}
 

@@ -1,4 +1,4 @@
-"""The authoritative list of the nodes that have been removed from an environment (U29, U35).
+"""The authoritative list of the nodes that have been removed from an environment.
 
 A node is marked as *removed* when it disappears from Nailgun's node list for the environment, or when the operator runs
 ``node forget``. Being offline, unreadable or missing from a sync is not enough.

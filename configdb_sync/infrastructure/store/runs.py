@@ -1,7 +1,7 @@
-"""Record the progress of sync runs, and query active and past runs (U14, U17, S8).
+"""Record the progress of sync runs, and query active and past runs.
 
 Each node's result is stored within a second or two. If a sync is killed, the next sync can therefore continue with the
-remaining nodes (F5).
+remaining nodes.
 """
 
 from __future__ import annotations
@@ -158,7 +158,7 @@ class RunJournal:
         connection.execute(sa.insert(RUNS).values(**asdict(self._run_info), number=number, started=started))
 
     def sort_by_last_sync(self, node_ids: Sequence[str]) -> list[str]:
-        """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order.
+        """Sort nodes by their last successful sync, oldest first. Ties keep their order.
 
         After an interrupted sync, the next sync therefore starts with the nodes that were not reached.
         """
@@ -409,7 +409,7 @@ class RunStore:
     def list_stages(self, environment_id: int) -> list[StoredRun]:
         """Return the syncs that the plugin's stages have run in an environment, oldest first.
 
-        Stages that failed before their sync started are omitted, so that they still count as missed (F10).
+        Stages that failed before their sync started are omitted, so that they still count as missed.
         """
         return self._fetch_runs(_select_stages(environment_id))
 
@@ -562,6 +562,6 @@ class RunStore:
 def detach_runs_from_deployments(database: Database) -> None:
     """Forget in which Fuel deployments the stored stages ran, because the database was restored from a backup.
 
-    The backup lacks the stages of later deployments, which would otherwise appear to have been skipped (F10).
+    The backup lacks the stages of later deployments, which would otherwise appear to have been skipped.
     """
     database.write(lambda connection: connection.execute(sa.update(RUNS).values(deployment=None)))

@@ -140,7 +140,7 @@ REMOVED_NODES = sa.Table(
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
 )
-"""The nodes that no longer exist, although other tables and ConfigDB may still have their data (U29)."""
+"""The nodes that no longer exist, although other tables and ConfigDB may still have their data."""
 
 FINDINGS = sa.Table(
     "findings",
@@ -160,7 +160,7 @@ FINDINGS = sa.Table(
     sa.Column("notification", sa.Integer),
     sa.Index("findings_by_environment", "environment", "resolved_at"),
 )
-"""The watcher's findings (U29). ``notification`` is the ID of the finding's unread notification in the Fuel UI."""
+"""The watcher's findings. ``notification`` is the ID of the finding's unread notification in the Fuel UI."""
 
 FINDING_CHANGES = sa.Table(
     "finding_changes",
@@ -211,7 +211,7 @@ TRACKED_NODES = sa.Table(
     sa.Column("removed", sa.Integer, nullable=False),
     sa.Column("unknown", sa.Integer, nullable=False),
 )
-"""The deployment state of each node's overridden keys, such as pending or deployed (U34).
+"""The deployment state of each node's overridden keys, such as pending or deployed.
 
 ``stamp`` is a random number that changes whenever the row is updated.
 """
@@ -223,7 +223,7 @@ OVERRIDE_VERSIONS = sa.Table(
     sa.Column("number", sa.BigInteger, primary_key=True, autoincrement=False),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
-"""The overrides that the digests in ``TRACKED_NODES`` stand for (U39). A later row has a higher ``number``."""
+"""The overrides that the digests in ``TRACKED_NODES`` stand for. A later row has a higher ``number``."""
 
 ROLLOUTS = sa.Table(
     "rollouts",
@@ -231,7 +231,7 @@ ROLLOUTS = sa.Table(
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
-"""The rollout journal of each environment, which includes the Fuel transaction that ``deploy`` is monitoring (U34)."""
+"""The rollout journal of each environment, which includes the Fuel transaction that ``deploy`` is monitoring."""
 
 
 ENCRYPTED_TABLES = (
@@ -248,7 +248,7 @@ ENCRYPTED_TABLES = (
     EncryptedTable(OVERRIDE_VERSIONS),
     EncryptedTable(ROLLOUTS),
 )
-"""The tables with columns that can be encrypted (U30)."""
+"""The tables with columns that can be encrypted."""
 
 
 def build_id_type() -> sa.types.TypeEngine[int]:

@@ -1,4 +1,4 @@
-"""Create SQLite database files, and detect a database that has been deleted or emptied (R8).
+"""Create SQLite database files, and detect a database that has been deleted or emptied.
 
 SQLite treats a missing or empty file as a new database, which would hide data loss. This module recognizes two signs of
 data loss:

@@ -1,4 +1,4 @@
-"""The result of each file's last sync or check, which is part of the evidence for the status (S8).
+"""The result of each file's last sync or check, which is part of the evidence for the status.
 
 ``read_matrix`` returns the *sync matrix*, a table of results with one row per node and one column per data source.
 """

@@ -21,12 +21,12 @@ from configdb_sync.infrastructure.store.schema import build_id_type, metadata
 
 
 def build_code_point_text_type() -> TypeEngine[str]:
-    """Return a text type that compares and sorts by code point in both SQLite and PostgreSQL (T1)."""
+    """Return a text type that compares and sorts by code point in both SQLite and PostgreSQL."""
     return sa.Text().with_variant(sa.Text(collation="C"), "postgresql")
 
 
 def build_status_type() -> TypeEngine[str]:
-    """Return the enum type of status columns (S5)."""
+    """Return the enum type of status columns."""
     return sa.Enum("active", "build", "error", name="resource_status", native_enum=True)
 
 

@@ -1,4 +1,4 @@
-"""Storage for the deployment states of overridden keys (U34).
+"""Storage for the deployment states of overridden keys.
 
 ``core.overrides.tracking`` keeps these states up to date. There is one row for each node that has or once had
 overrides. The row also caches how many keys are pending, synced and deployed.
@@ -117,7 +117,7 @@ class TrackedNodeStore:
             self.delete_versions(self.load_versions())
 
     def load_versions(self) -> dict[int, bytes]:
-        """Return the serialized override versions by row number, newest first (U39)."""
+        """Return the serialized override versions by row number, newest first."""
         query = sa.select(OVERRIDE_VERSIONS).filter_by(environment=self.environment_id)
         rows = self.database.read(lambda connection: connection.execute(query.order_by(sa.desc("number"))).all())
         return {row.number: row.body for row in rows}

@@ -1,1 +1,1 @@
-"""HTTP building blocks shared by the services: authentication, request parsing and the server process (R4, R5)."""
+"""HTTP building blocks shared by the services: authentication, request parsing and the server process."""

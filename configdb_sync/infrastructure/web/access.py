@@ -1,4 +1,4 @@
-"""Authentication (T12): open access, a shared token or Keystone, with a rate limit on failed attempts.
+"""Authentication: open access, a shared token or Keystone, with a rate limit on failed attempts.
 
 Authorization is left to the policy.
 """
@@ -50,7 +50,7 @@ class Caller:
     Attributes:
         name: The user name, for logs and the audit trail. Users in different Keystone domains may share it.
         roles: The caller's role names.
-        is_operator_project: Whether the token is scoped to an operator project or comes from a token file (T16).
+        is_operator_project: Whether the token is scoped to an operator project or comes from a token file.
         user_id: The Keystone user ID, or None if the caller did not authenticate with Keystone.
         project: The ID of the Keystone project that the token is scoped to, if any.
         tenant: The tenant that the token was issued for, if it is a tenant token.
@@ -154,7 +154,7 @@ def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
 def get_request_token(environ: Environ) -> str | None:
     """Return the token from ``X-Auth-Token`` or ``Authorization: Bearer``, if there is one.
 
-    Raises ``HTTPError`` 400 if the request contains two different tokens (R7).
+    Raises ``HTTPError`` 400 if the request contains two different tokens.
     """
     tokens = {str(environ.get("HTTP_X_AUTH_TOKEN", ""))}
     # The server joins repeated headers with commas. Other schemes are meant for a proxy.
@@ -315,7 +315,7 @@ class KeystoneAccess:
         Args:
             credentials: The service's Keystone credentials.
             operator_projects: The IDs or names of the operator projects. Names refer to the domain of the service's
-                project. The service's project is always an operator project (T16).
+                project. The service's project is always an operator project.
             name: A name for this instance, which must be unique within the process.
             bulkhead: Limits the number of concurrent requests to Keystone.
         """
@@ -423,7 +423,7 @@ class KeystoneAccess:
 
 
 class PasswordAccess:
-    """Extends Keystone authentication to a user name and password, sent as HTTP Basic credentials (U46). Thread-safe.
+    """Extends Keystone authentication to a user name and password, sent as HTTP Basic credentials. Thread-safe.
 
     A tool then needs neither a route to Keystone nor its certificate, and never has to renew a token. ``log_in``
     exchanges the credentials for a token, which is reused for as long as ``inner`` accepts it. Keystone revokes that

@@ -1,4 +1,4 @@
-"""Prevent an unresponsive upstream server, such as Keystone, from blocking all threads of an endpoint (R4)."""
+"""Prevent an unresponsive upstream server, such as Keystone, from blocking all threads of an endpoint."""
 
 from __future__ import annotations
 

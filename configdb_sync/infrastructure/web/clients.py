@@ -1,4 +1,4 @@
-"""Track a port's open connections, and enforce timeouts, a connection limit and a memory limit (R4)."""
+"""Track a port's open connections, and enforce timeouts, a connection limit and a memory limit."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ def http_error(status: int, message: str, *headers: tuple[str, str]) -> HTTPErro
 
 
 def build_full_disk_error(cause: Exception) -> HTTPError:
-    """Return the 503 error for a request that failed on a full disk (R9). Only the log shows ``cause``."""
+    """Return the 503 error for a request that failed on a full disk. Only the log shows ``cause``."""
     error = http_error(503, f"the server's storage is full; {FULL_DISK_HINT}", ("Retry-After", "5"))
     error.__cause__ = cause
     return error

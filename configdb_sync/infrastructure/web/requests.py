@@ -1,4 +1,4 @@
-"""Strictly parse a request's path and query (T1), its conditional headers (RFC 9110 13.1) and its body.
+"""Strictly parse a request's path and query, its conditional headers (RFC 9110 13.1) and its body.
 
 The path is decoded one segment at a time and is never normalized. A malformed header causes an error instead of being
 ignored.
@@ -251,7 +251,7 @@ def parse_entity_tags(header_name: str, text: str) -> EntityTags:
 
 
 def compute_etag(*parts: object) -> str:
-    """Return an ETag (T2) computed from strings and numbers that identify a version of a resource."""
+    """Return an ETag computed from strings and numbers that identify a version of a resource."""
     text = "\0".join(map(str, parts))
     return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()[:_TAG_LENGTH]
 
@@ -315,7 +315,7 @@ def describe_json_error(error: ValueError) -> str:
     The decoder's message is normally used, which is safe because it never quotes the document. There are two
     exceptions:
 
-    - A duplicate key is reported by name. This is also safe, because only the sender sees the error (R7).
+    - A duplicate key is reported by name. This is also safe, because only the sender sees the error.
     - The message about very long integers is reworded, because the original is aimed at Python programmers.
     """
     if isinstance(error, DuplicateJsonKeyError):

@@ -59,7 +59,7 @@ def json_response(value: object, status: int = 200, headers: HeaderLines = ()) -
 
 
 def report_warnings(response: Response, environment_id: int | None, warnings: Sequence[str]) -> None:
-    """Log the warnings that a write request caused, and add them to the response headers (F11).
+    """Log the warnings that a write request caused, and add them to the response headers.
 
     Headers are used because a 204 response has no body. If the warnings already name their environments, pass None
     as ``environment_id``.

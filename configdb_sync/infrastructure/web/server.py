@@ -1,4 +1,4 @@
-"""Serve a WSGI application with Tornado's HTTP server, within limits on time, connections and memory (R4, R5).
+"""Serve a WSGI application with Tornado's HTTP server, within limits on time, connections and memory.
 
 Tornado does all the I/O and parsing. The application runs in threads that never wait for a socket. Tornado's
 ``WSGIContainer`` is not used, because it buffers the whole body before the application can reject the request, hides

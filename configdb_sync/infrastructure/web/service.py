@@ -1,4 +1,4 @@
-"""Run an HTTP service: check its settings, bind its sockets, start its workers and set up logging (R4).
+"""Run an HTTP service: check its settings, bind its sockets, start its workers and set up logging.
 
 The log formatters look up the current request in a context variable, so messages from libraries also include the
 request ID. A thread that does work for a request must therefore run in a copy of the request's context.
@@ -178,7 +178,7 @@ def _notify_systemd() -> None:
 
 
 class RepetitionFilter(logging.Filter):
-    """Limits each logging statement to ``MAX_RECORDS`` warnings and errors per minute (R5). Thread-safe.
+    """Limits each logging statement to ``MAX_RECORDS`` warnings and errors per minute. Thread-safe.
 
     Without the limit, any client could flood the log, for example by sending tokens while Keystone is down. The first
     message of the next minute reports how many messages were dropped.

@@ -1,4 +1,4 @@
-"""When loading a dump into an existing environment, remove the blocks left over from its old rules (U32)."""
+"""When loading a dump into an existing environment, remove the blocks left over from its old rules."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def strip_rendered_blocks(
 
 
 def list_replaced_files(inventory: Inventory, addresses: Iterable[DocumentAddress]) -> set[tuple[str | None, str]]:
-    """Return the ``(node ID, data source)`` of each replaced document. The ID is None at any other level (S8)."""
+    """Return the ``(node ID, data source)`` of each replaced document. The ID is None at any other level."""
     ids_by_level = {node.levels[-1:]: node.id for node in inventory.nodes}
     return {
         (ids_by_level.get(address.levels[-1:]), address.data_source)

@@ -1,7 +1,7 @@
 """Copy SQLite databases for backups and restores.
 
 SQLite's online backup API can copy or overwrite a database while other processes use it. However, the API cannot
-overwrite a damaged database. A damaged database is therefore locked and replaced as a plain file (R8).
+overwrite a damaged database. A damaged database is therefore locked and replaced as a plain file.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Back up and restore the databases, tokens and keys (U18, R8).
+"""Back up and restore the databases, tokens and keys.
 
 A backup can be created while services and syncs are running. A restore works even if the existing data is damaged.
 """

@@ -1,4 +1,4 @@
-"""Read a whole database to detect corruption that normal commands have not encountered yet (R8).
+"""Read a whole database to detect corruption that normal commands have not encountered yet.
 
 SQLite's integrity check covers pages and indexes, but not the stored values. Documents and sync records are therefore
 verified against their checksums. Other values, such as names and timestamps, do not have checksums.
@@ -106,7 +106,7 @@ def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) 
     Raises:
         DamagedDatabaseError: The database is corrupt.
         EncryptionKeyError: A required encryption key is missing.
-        StateError: ``needs_space`` is true, and the database's disk is full (R9).
+        StateError: ``needs_space`` is true, and the database's disk is full.
     """
     parsed_url = parse_database_url(url, kind.description)
     if not has_database(parsed_url, kind.description):

@@ -1,1 +1,1 @@
-"""The logic of the ``doctor`` command: list the settings and check each configured system (U3, U8)."""
+"""The logic of the ``doctor`` command: list the settings and check each configured system."""

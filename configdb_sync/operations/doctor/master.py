@@ -28,7 +28,7 @@ _UNVERIFIED_NOTE = " (certificate not verified)"
 
 
 def check_state_directory(state: StateDirectory) -> str:
-    """Verify the tokens and keys, and report leftover directories that may contain unencrypted passwords (U30)."""
+    """Verify the tokens and keys, and report leftover directories that may contain unencrypted passwords."""
     verify_secrets(state)
     if abandoned_paths := list_abandoned_directories(state.path):
         raise StateError(
@@ -65,7 +65,7 @@ def check_keystone(
 
 
 def check_tenant_authentication(credentials: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
-    """Check how tenants authenticate, and return a warning if they use Fuel's Keystone (T17).
+    """Check how tenants authenticate, and return a warning if they use Fuel's Keystone.
 
     Using Fuel's Keystone is unsafe, because Nailgun treats all of its users as administrators.
 
@@ -143,7 +143,7 @@ def _format_environments(ids: Sequence[str]) -> str:
 
 
 def check_manifests(reader_map: ReaderMap | None) -> HealthCheck:
-    """Report how completely the Puppet manifests were scanned. If none were found, the check is skipped (U33)."""
+    """Report how completely the Puppet manifests were scanned. If none were found, the check is skipped."""
     if reader_map is None:
         return HealthCheck(
             "manifests",

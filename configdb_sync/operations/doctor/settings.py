@@ -1,4 +1,4 @@
-"""Describe the settings in effect, without their secrets (U3)."""
+"""Describe the settings in effect, without their secrets."""
 
 from __future__ import annotations
 

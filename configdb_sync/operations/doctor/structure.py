@@ -1,4 +1,4 @@
-"""Detect changes to a synced environment's levels and components that break the next sync (U6, F11).
+"""Detect changes to a synced environment's levels and components that break the next sync.
 
 Any client of the ConfigDB API can make such a change. ``doctor`` and the embedded server's warning header both use
 ``check_structure``, so they name the same repair.

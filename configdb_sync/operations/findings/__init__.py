@@ -1,4 +1,4 @@
-"""Detect, store and report findings, which are the known problems in an environment (U29).
+"""Detect, store and report findings, which are the known problems in an environment.
 
 Only the ``lifecycle`` module opens and resolves findings.
 """

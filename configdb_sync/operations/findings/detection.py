@@ -1,4 +1,4 @@
-"""Derive findings from an environment's sync plan, run history and errors (U29).
+"""Derive findings from an environment's sync plan, run history and errors.
 
 This module performs no I/O.
 """
@@ -96,7 +96,7 @@ def _iter_pending_keys(key_states: Iterable[KeyState]) -> Iterator[tuple[tuple[s
 
 
 def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
-    """Yield a finding for each file that cannot be synced until the operator decides what to do (F8).
+    """Yield a finding for each file that cannot be synced until the operator decides what to do.
 
     A decision is needed if a change to the file was withheld, or if the file contains a value of unknown origin. Each
     finding suggests a command to run.
@@ -180,7 +180,7 @@ def collect_deployment_findings(
 
     ``open_findings`` may already explain why a key needs a deployment on one node, for example after a manual edit. The
     existing finding is then included in the result. To avoid reporting the node twice, it is omitted from the key's
-    list of affected nodes (U38).
+    list of affected nodes.
     """
     edits = index_lost_keys(open_findings)
     findings = []
@@ -199,7 +199,7 @@ def collect_deployment_findings(
 def find_restored_overrides(
     environment_id: int, nodes: Iterable[NodeReport], load_reader_map: Callable[[], ReaderMap | None]
 ) -> Iterator[Finding]:
-    """Yield a finding for each override that the ``post`` stage had to write again (U38).
+    """Yield a finding for each override that the ``post`` stage had to write again.
 
     This happens when a Fuel task overwrites a Hiera file after the ``main`` stage. Later tasks may then have read the
     file without the override. ``load_reader_map`` is called only in that case, to identify the task.
@@ -244,7 +244,7 @@ def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Findin
 
 
 def collect_outage_findings(environment_id: int, stopped_services: Mapping[str, frozenset[str]]) -> list[Finding]:
-    """Return a finding for each node on which a rollout left services stopped (U37).
+    """Return a finding for each node on which a rollout left services stopped.
 
     ``stopped_services`` maps each node ID to the services that the health check reported as down.
     """
@@ -334,7 +334,7 @@ def _find_drifted(plan: Plan, edited_keys: KeysByFile) -> Iterator[Finding]:
 
 
 def find_uploaded_edits(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
-    """Yield a finding for each manually edited file that the sync uploaded to ConfigDB (U36)."""
+    """Yield a finding for each manually edited file that the sync uploaded to ConfigDB."""
     for node in nodes:
         for change in node.plan.changes:
             # An edit of an overridden key is discarded, and so is not among the uploaded values.

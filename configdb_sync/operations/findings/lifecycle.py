@@ -1,4 +1,4 @@
-"""Update an environment's findings after a sync, a watch cycle, a deployment or a deletion (U29, F8).
+"""Update an environment's findings after a sync, a watch cycle, a deployment or a deletion.
 
 This is the only module that opens and resolves findings. A finding is resolved only if its subject was examined again.
 For example, syncing one node does not resolve the findings of other nodes.
@@ -160,7 +160,7 @@ def record_check(
 
 
 def record_checked_nodes(store: FindingStore, plan: Plan, last_run: StoredRun | None) -> None:
-    """Record the nodes that a watch cycle skipped, and clear the sync failures that its plan shows to be over (S8)."""
+    """Record the nodes that a watch cycle skipped, and clear the sync failures that its plan shows to be over."""
     _record_skipped_nodes(store, plan.environment, plan.nodes, plan.missing_ids)
     if last_run is not None:
         _clear_sync_failures(store, last_run, plan.nodes)
@@ -190,7 +190,7 @@ def _record_skipped_nodes(
 
 
 def record_edited_values(store: FindingStore, environment_id: int, files: Iterable[tuple[str | None, str]]) -> None:
-    """Open a ``pending`` finding for each ``(node ID, data source)`` whose values were edited in ConfigDB (S8)."""
+    """Open a ``pending`` finding for each ``(node ID, data source)`` whose values were edited in ConfigDB."""
     findings = [Finding(environment_id, FindingKind.PENDING, "differs from ConfigDB", *file, count=0) for file in files]
     store.save(environment_id, findings, lambda _: False)
 
@@ -208,7 +208,7 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
 
 
 def record_option_edits(store: FindingStore, environment_id: int, edits: Iterable[OptionEdit]) -> None:
-    """Open a ``not-deployed`` finding for each deployed key that may no longer be in effect on a node (U38).
+    """Open a ``not-deployed`` finding for each deployed key that may no longer be in effect on a node.
 
     There are two causes: the option was changed in the service's configuration file, or a deployment started the
     service before it had finished writing that file. ``record_deployments`` later resolves these findings.
@@ -231,13 +231,13 @@ def record_option_edits(store: FindingStore, environment_id: int, edits: Iterabl
 
 
 def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
-    """Update the ``service-down`` findings to match the stopped services in the rollout journal (U37)."""
+    """Update the ``service-down`` findings to match the stopped services in the rollout journal."""
     findings = collect_outage_findings(journal.environment_id, journal.load().stopped_services)
     store.save(journal.environment_id, findings, lambda finding: finding.kind is FindingKind.SERVICE_DOWN)
 
 
 def record_interrupted_batch(store: FindingStore, environment_id: int, open_batch: OpenBatch | None) -> None:
-    """Open a ``rollout-interrupted`` finding for each node in an interrupted batch (U39).
+    """Open a ``rollout-interrupted`` finding for each node in an interrupted batch.
 
     Any ``rollout-interrupted`` findings for other nodes are resolved. If no batch was interrupted, pass None to resolve
     them for all nodes.
@@ -252,7 +252,7 @@ def record_interrupted_batch(store: FindingStore, environment_id: int, open_batc
 
 
 def record_held_changes(store: FindingStore, environment_id: int, held: HoldSummary) -> None:
-    """Open a finding for each change that is held because its rollout failed or did not finish (U39).
+    """Open a finding for each change that is held because its rollout failed or did not finish.
 
     If a change is no longer held, its finding is resolved.
     """
@@ -261,7 +261,7 @@ def record_held_changes(store: FindingStore, environment_id: int, held: HoldSumm
 
 
 def record_missed_stages(store: FindingStore, environment_id: int, text: str | None) -> None:
-    """Record that the last deployment skipped a plugin stage. If ``text`` is None, resolve the finding (F10)."""
+    """Record that the last deployment skipped a plugin stage. If ``text`` is None, resolve the finding."""
     if text is None:
         store.resolve(environment_id, lambda finding: finding.kind is FindingKind.STAGE_MISSED)
         return
@@ -274,7 +274,7 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
 
 
 def record_internal_errors(store: FindingStore, environment_id: int, failures: Mapping[Step, str]) -> None:
-    """Open a finding for the unexpected exceptions in a sync's optional steps (U44)."""
+    """Open a finding for the unexpected exceptions in a sync's optional steps."""
     text = (
         f"a sync had an {describe_failures(failures)}. This did not affect the nodes' files. Report the traceback"
         " in the sync's log, and run `configdb-sync sync` to try again"
@@ -299,7 +299,7 @@ def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: 
 
 
 def record_erased_nodes(store: FindingStore, environment_id: int, erased_ids: Collection[str]) -> None:
-    """Mark nodes as erased, and forget their findings and sync failures (U48). See ``store.erased_nodes``."""
+    """Mark nodes as erased, and forget their findings and sync failures. See ``store.erased_nodes``."""
     if not erased_ids:
         return
     _mark_as_erased(store, environment_id, erased_ids)
@@ -309,7 +309,7 @@ def record_erased_nodes(store: FindingStore, environment_id: int, erased_ids: Co
 
 
 def record_planned_nodes(store: FindingStore, plan: Plan) -> None:
-    """Record which nodes a watch cycle has found to be erased, or to be deployed again (U48)."""
+    """Record which nodes a watch cycle has found to be erased, or to be deployed again."""
     # A node stays marked until it is synced, so that the sync does not mistake its lost files for manual edits.
     _record_installations(store, plan.environment, [node for node in plan.nodes if not node.has_changes])
 
@@ -343,7 +343,7 @@ def _resolve_node_findings(store: FindingStore, environment_id: int, node_ids: C
 
 
 def record_plugin_state(store: FindingStore, environment_id: int, *, is_at_risk: bool) -> None:
-    """Open or resolve the finding that overrides are at risk, because the plugin is disabled in Fuel (U48)."""
+    """Open or resolve the finding that overrides are at risk, because the plugin is disabled in Fuel."""
     if not is_at_risk:
         store.resolve(environment_id, lambda finding: finding.kind is FindingKind.PLUGIN_DISABLED)
         return

@@ -1,4 +1,4 @@
-"""The data model for findings, shared by the store, the command line and the status API (U29)."""
+"""The data model for findings, shared by the store, the command line and the status API."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRU
 FUEL_KINDS = JOURNAL_KINDS | {FindingKind.STAGE_MISSED, FindingKind.PLUGIN_DISABLED}
 """The finding kinds that come from Nailgun or the rollout journal. A sync plan cannot detect them."""
 HOLD_KINDS = frozenset({FindingKind.VALUE_FAILED, FindingKind.ROLLOUT_UNFINISHED})
-"""The finding kinds that explain why a change is held (U39)."""
+"""The finding kinds that explain why a change is held."""
 ROLLOUT_KINDS = JOURNAL_KINDS | HOLD_KINDS | {FindingKind.STAGE_MISSED}
 """The finding kinds that result from a deployment.
 
@@ -158,7 +158,7 @@ class Finding(msgspec.Struct, frozen=True):
         """A stable ID, computed from the kind and location of the finding.
 
         The ID of a ``value-failed`` finding also depends on the finding's text. Rollouts can fail with several
-        different values for the same key, and each failure needs a separate notification (U39).
+        different values for the same key, and each failure needs a separate notification.
         """
         id_fields = [self.environment, self.kind.value, *self.location.values()]
         if self.kind is FindingKind.VALUE_FAILED:
@@ -193,22 +193,22 @@ def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
 
 
 def can_spread(finding: Finding) -> bool:
-    """Return whether a finding reports a failed value that cannot be held (U39)."""
+    """Return whether a finding reports a failed value that cannot be held."""
     return finding.kind is FindingKind.VALUE_FAILED and NOT_HELD in finding.text
 
 
 def is_irreversible(finding: Finding) -> bool:
-    """Return whether a finding reports a changed file that ``node restore`` cannot restore (U48)."""
+    """Return whether a finding reports a changed file that ``node restore`` cannot restore."""
     return finding.kind is FindingKind.DRIFT and finding.text.endswith(NO_EARLIER_VERSION)
 
 
 def is_erased_override(finding: Finding) -> bool:
-    """Return whether a finding reports an override that a task erased. Its text contains the fix (U48)."""
+    """Return whether a finding reports an override that a task erased. Its text contains the fix."""
     return finding.kind is FindingKind.NOT_DEPLOYED and finding.text.startswith(OVERRIDE_ERASED)
 
 
 def list_next_commands(finding: Finding) -> dict[str, str]:
-    """Return the commands that resolve a finding, each with its purpose if the operator must choose (U48)."""
+    """Return the commands that resolve a finding, each with its purpose if the operator must choose."""
     if finding.kind is FindingKind.DRIFT:
         return {"sync": DRIFT_CHOICES["sync"]} if is_irreversible(finding) else DRIFT_CHOICES
     if finding.kind in NEXT_COMMANDS and not is_erased_override(finding):
@@ -217,14 +217,14 @@ def list_next_commands(finding: Finding) -> dict[str, str]:
 
 
 def describe_failed_value(finding: Finding) -> str:
-    """Return the text of a ``value-failed`` finding, including whether the value can still spread (U39)."""
+    """Return the text of a ``value-failed`` finding, including whether the value can still spread."""
     if can_spread(finding):
         return finding.text
     return f"{finding.text}. The change will not be applied to more nodes; {FAILURE_HINT}"
 
 
 def describe_skipped_nodes(unchecked_ids: Collection[str], erased_ids: Collection[str]) -> str:
-    """Name the nodes that the findings say nothing about (U48). The result is empty if there are none.
+    """Name the nodes that the findings say nothing about. The result is empty if there are none.
 
     >>> describe_skipped_nodes(["10", "2", "3"], erased_ids=["3"])
     'nodes 2, 10: could not be checked; node 3: erased or new, and waiting for a deployment'

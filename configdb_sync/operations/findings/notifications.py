@@ -1,4 +1,4 @@
-"""Post new findings to the Fuel UI, and mark the notifications as read once the findings are resolved (U29, U39).
+"""Post new findings to the Fuel UI, and mark the notifications as read once the findings are resolved.
 
 One notification covers all new findings of one kind in an environment, however many nodes are affected.
 """

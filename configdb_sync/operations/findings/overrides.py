@@ -1,4 +1,4 @@
-"""Convert a plan's override warnings to findings, and decide when these findings can be resolved (U29, T12).
+"""Convert a plan's override warnings to findings, and decide when these findings can be resolved.
 
 This module performs no I/O.
 """
@@ -173,7 +173,7 @@ def find_stale_values(environment_id: int, nodes: Iterable[NodePlan]) -> Iterato
 
 
 def collect_hold_findings(environment_id: int, held: HoldSummary) -> list[Finding]:
-    """Return findings for the changes that are held after earlier rollouts (U39).
+    """Return findings for the changes that are held after earlier rollouts.
 
     If a value failed in a rollout, a ``value-failed`` finding states where, when and why. If the rollout of a change
     did not finish, the finding is ``rollout-unfinished``.

@@ -1,4 +1,4 @@
-"""Storage for findings and for the result of each environment's last watch cycle (U29).
+"""Storage for findings and for the result of each environment's last watch cycle.
 
 The status page and the metrics read from this store. A finding keeps its history as long as its ID (see ``Finding.id``)
 stays the same.

@@ -1,4 +1,4 @@
-"""Detect servers that share a PostgreSQL database, but not their keys and tokens (R9).
+"""Detect servers that share a PostgreSQL database, but not their keys and tokens.
 
 A server's *peers* are the other running servers of the same service and database. Each server sets the
 ``application_name`` of its connections to a *label*, which contains short fingerprints of its files. PostgreSQL lists

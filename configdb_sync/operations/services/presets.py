@@ -1,4 +1,4 @@
-"""Enable or disable services on a Fuel master with a single command, such as ``admin status-page`` (F7).
+"""Enable or disable services on a Fuel master with a single command, such as ``admin status-page``.
 
 Each of these commands stores the options for its services in a separate file, called a *preset*. The operator's
 settings file is never rewritten, and takes precedence over the presets.

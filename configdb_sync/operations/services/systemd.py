@@ -1,4 +1,4 @@
-"""Make a systemd unit on this machine match the settings of its service (U3)."""
+"""Make a systemd unit on this machine match the settings of its service."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Store the files that a tool needs to use the APIs from another machine (U46)."""
+"""Store the files that a tool needs to use the APIs from another machine."""
 
 from __future__ import annotations
 

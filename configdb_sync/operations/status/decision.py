@@ -1,10 +1,10 @@
-"""Decide the status of each data source and of each node's files. No other module makes this decision (S8).
+"""Decide the status of each data source and of each node's files. No other module makes this decision.
 
 Everything that is known about an environment is converted to *reasons*. A file or a data source has the worst status
 of the reasons that apply to it, and its details list them. This module performs no I/O.
 
 A data source can move to another tenant at any time, and takes its details along. The details therefore consist of node
-IDs, fixed phrases, and the errors in the data source's own files or in files that have no owner (T16).
+IDs, fixed phrases, and the errors in the data source's own files or in files that have no owner.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ class Evidence:
         unchecked_ids: The nodes that their last sync or check skipped, for example because they were offline.
         checked_at: The time when the watcher last finished comparing the nodes with ConfigDB.
         has_failed_nodes: Whether any node failed in the latest run.
-        erased_ids: The nodes that have no settings until Fuel deploys them (U48).
+        erased_ids: The nodes that have no settings until Fuel deploys them.
         has_removed_nodes: Whether any known node has been removed from the environment.
     """
 

@@ -1,4 +1,4 @@
-"""Compare a data source's values, overrides and effective data key by key (U10, U16).
+"""Compare a data source's values, overrides and effective data key by key.
 
 The comparison uses *leaves*, which are keys that do not contain other keys, such as ``rabbit.user``. To determine
 whether an override has an effect, use ``core.overrides.effects`` instead.

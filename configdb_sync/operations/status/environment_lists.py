@@ -1,4 +1,4 @@
-"""Builds and filters the lists of an environment's overrides and findings (U25, U27, U29)."""
+"""Builds and filters the lists of an environment's overrides and findings."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -
 
 
 def build_change_items(history: Sequence[Change], masker: Masker) -> list[OverrideChangeItem]:
-    """Return the change history of the rules and raw overrides, newest first. Values are omitted (U17)."""
+    """Return the change history of the rules and raw overrides, newest first. Values are omitted."""
     items = []
     for entry in reversed(history):
         change = entry.without_takeovers()

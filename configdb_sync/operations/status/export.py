@@ -1,4 +1,4 @@
-"""Collect the data for ``configdb-sync status``. This does not need a running service (S1-S8, U14)."""
+"""Collect the data for ``configdb-sync status``. This does not need a running service."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class StatusExport:
     unlisted_ids: tuple[int, ...] = ()
     """The IDs of the environments in ConfigDB. Set only if no environment has a status."""
     deployments: Mapping[int, DeploymentSummary] = field(default_factory=dict, repr=False)
-    """The deployment state of the overridden keys, by environment ID (U34)."""
+    """The deployment state of the overridden keys, by environment ID."""
     progress: Mapping[int, KeyProgress] = field(default_factory=dict)
     """The pending, synced and deployed key counts by environment ID. Environments without such keys are omitted."""
     findings: Sequence[Finding] = ()
@@ -57,7 +57,7 @@ class StatusExport:
     obstacles: Sequence[Obstacle] = ()
     """The reasons why deployments fail, including those of environments that have no status."""
     restorable_ids: Mapping[int, list[str]] = field(default_factory=dict)
-    """The edited nodes on which ``node restore`` can still undo an uploaded edit, by environment ID (U48)."""
+    """The edited nodes on which ``node restore`` can still undo an uploaded edit, by environment ID."""
 
     @property
     def summaries(self) -> list[EnvironmentSummary]:
@@ -79,7 +79,7 @@ class StatusExport:
 
 
 def _iter_obstacles(registry: Registry, run_store: RunStore) -> Iterator[Obstacle]:
-    """Yield the owners that are marked for deletion, and the errors that stopped the latest stages (F8)."""
+    """Yield the owners that are marked for deletion, and the errors that stopped the latest stages."""
     failed_stages = {
         run.environment: run
         for environment_id in run_store.list_environments()

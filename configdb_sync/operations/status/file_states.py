@@ -1,4 +1,4 @@
-"""Compute the state of each file from its last sync, the open findings and the states of its overridden keys (U34)."""
+"""Compute the state of each file from its last sync, the open findings and the states of its overridden keys."""
 
 from __future__ import annotations
 

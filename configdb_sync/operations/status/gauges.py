@@ -1,4 +1,4 @@
-"""Prometheus gauges for each environment, computed from the state database (U29, U34).
+"""Prometheus gauges for each environment, computed from the state database.
 
 The ConfigDB server, the tenant service and the watcher's metrics file all export the same gauges. The ``tenant`` label
 is the environment's home tenant (the default owner of its data sources), or empty if there is no home tenant. The

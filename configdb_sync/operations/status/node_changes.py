@@ -1,4 +1,4 @@
-"""List the recent changes to a node's documents and to the rules that apply to the node (U17)."""
+"""List the recent changes to a node's documents and to the rules that apply to the node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Summarize an environment's nodes for the ``status`` command, the status page and the metrics (U14, U29).
+"""Summarize an environment's nodes for the ``status`` command, the status page and the metrics.
 
 The summary uses each node's most recent result from a sync or the watcher. It is not based on the environment's last
 run, because that run may have covered only one node.
@@ -21,7 +21,7 @@ RECENT_PERIOD = timedelta(days=7)
 
 
 def list_uploaded_edits(store: FindingStore, environment_id: int) -> list[StoredFinding]:
-    """Return the findings about manually edited files that a recent sync uploaded (U36). Raises ``StateError``."""
+    """Return the findings about manually edited files that a recent sync uploaded. Raises ``StateError``."""
     return store.list_resolved_since(store.clock.now() - RECENT_PERIOD, environment_id, FindingKind.EDIT_UPLOADED)
 
 

@@ -1,4 +1,4 @@
-"""Read what is known about an environment, and store its status in the tenant registry (S6, S7, S8).
+"""Read what is known about an environment, and store its status in the tenant registry.
 
 Every view shows the stored status. An operation that learns something pushes the new status with ``publish_status``.
 The ``sync`` driver pulls it with ``read_decision``, which also covers a process that died before it could push.
@@ -64,7 +64,7 @@ def read_decision(history: StatusHistory, environment_id: int) -> Decision:
 
 
 def publish_status(history: StatusHistory, environment_id: int) -> None:
-    """Store the current status of an environment's data sources. Nothing is written if it has not changed (S7)."""
+    """Store the current status of an environment's data sources. Nothing is written if it has not changed."""
     registry = Registry(history.database)
     # No lock is held, so a write may replace a newer status from another process. The next pass corrects that.
     for _ in range(_MAX_WRITES):

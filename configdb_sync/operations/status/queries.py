@@ -53,7 +53,7 @@ class EnvironmentHoldings:
 
     @property
     def status(self) -> StatusUpdate:
-        """The worst status of any tenant's part of the environment, and the details of all parts (S1)."""
+        """The worst status of any tenant's part of the environment, and the details of all parts."""
         holdings = sorted(
             (self.holdings | self.deleted_holdings).items(), key=lambda item: -rank_status(item[1].status)
         )

@@ -1,7 +1,7 @@
 """The queries behind the status API, the status page and the ``status`` command.
 
 The methods take validated query parameters and let domain errors propagate. The results cover all tenants, so only
-operators may see them (T12).
+operators may see them.
 
 Several queries use the node matrix, a table of sync states with a row for each node and a column for each data source.
 """
@@ -310,7 +310,7 @@ class StatusReader:
         )
 
     def search(self, environment_id: int, query: FindQuery) -> SearchView:
-        """Search an environment for nodes by name or role, and for keys by name or value (U26)."""
+        """Search an environment for nodes by name or role, and for keys by name or value."""
         _, matrix, _ = self._read_matrix(environment_id)
         nodes: list[NodeItem] = []
         if query.text and not query.value:
@@ -378,7 +378,7 @@ class StatusReader:
         )
 
     def list_overrides(self, environment_id: int, query: OverridesQuery) -> OverridePage:
-        """Return a page of an environment's rules and raw overrides with their states (U25, U27).
+        """Return a page of an environment's rules and raw overrides with their states.
 
         This reads the documents of every node.
         """
@@ -410,7 +410,7 @@ class StatusReader:
         )
 
     def list_findings(self, environment_id: int, query: SearchQuery, *, by_cause: bool = False) -> FindingPage:
-        """Return a page of open findings, together with the findings that were resolved in the last seven days (U29).
+        """Return a page of open findings, together with the findings that were resolved in the last seven days.
 
         With ``by_cause``, findings that have the same cause count as one item and are never split across pages. A
         problem that affects a thousand nodes then does not push the other findings off the first page.
@@ -435,7 +435,7 @@ class StatusReader:
         )
 
     def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
-        """Return the value that Puppet reads for a key on a node, and where it comes from (U24)."""
+        """Return the value that Puppet reads for a key on a node, and where it comes from."""
         explanation = self.require_document_reader().explain(environment_id, query)
         return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id)
 

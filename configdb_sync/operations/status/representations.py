@@ -1,4 +1,4 @@
-"""The response bodies of the status API (S8). The HTML pages are rendered from the same objects."""
+"""The response bodies of the status API. The HTML pages are rendered from the same objects."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Detect drift and other problems between syncs, without changing anything (U29)."""
+"""Detect drift and other problems between syncs, without changing anything."""

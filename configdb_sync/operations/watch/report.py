@@ -1,4 +1,4 @@
-"""The results and exit code of a watch cycle, which checks each environment once (U29)."""
+"""The results and exit code of a watch cycle, which checks each environment once."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class EnvironmentCheck:
 
     @property
     def discarded_edits(self) -> list[tuple[str, str]]:
-        """A ``(node ID, warning)`` pair for each manual edit that the sync overwrote (U36).
+        """A ``(node ID, warning)`` pair for each manual edit that the sync overwrote.
 
         The findings come from a check after the sync, so they no longer show the overwritten edits.
         """

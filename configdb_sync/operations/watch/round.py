@@ -1,4 +1,4 @@
-"""Check an environment for the ``watch`` command: compute a sync plan, and store the findings (U29).
+"""Check an environment for the ``watch`` command: compute a sync plan, and store the findings.
 
 A check does not lock the environment, so it never delays a sync. However, a half-finished sync would look like drift.
 The environment is therefore skipped if a sync is running or starts during the check. It is also skipped during a Fuel

@@ -55,7 +55,7 @@ def show_node(request: Request[Query]) -> ApiResponse:
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
-    """Search the names, roles and settings of all nodes. Secret values are not searched (U26)."""
+    """Search the names, roles and settings of all nodes. Secret values are not searched."""
     reader = open_status_reader(request)
     return _respond_with_view(request, reader.search(request.environment, request.query))
 
@@ -73,19 +73,19 @@ def show_run(request: Request[Query]) -> ApiResponse:
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
-    """List an environment's rules and raw overrides with their states (U25, U27)."""
+    """List an environment's rules and raw overrides with their states."""
     reader = open_status_reader(request)
     return _respond_with_view(request, reader.list_overrides(request.environment, request.query))
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
-    """List the open and the recently resolved problems that the watch command found (U29)."""
+    """List the open and the recently resolved problems that the watch command found."""
     reader = open_status_reader(request)
     return _respond_with_view(request, reader.list_findings(request.environment, request.query))
 
 
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
-    """Show the value that Puppet reads for a key on a node, and where it comes from (U24)."""
+    """Show the value that Puppet reads for a key on a node, and where it comes from."""
     return _respond_with_view(request, open_status_reader(request).lookup(request.environment, request.query))
 
 

@@ -1,4 +1,4 @@
-"""Handlers of the HTML pages (T12, S1-S8). Each page renders the same values that its JSON route returns."""
+"""Handlers of the HTML pages. Each page renders the same values that its JSON route returns."""
 
 from __future__ import annotations
 

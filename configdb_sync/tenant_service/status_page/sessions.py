@@ -1,4 +1,4 @@
-"""Cookie sessions for browsers, which cannot send ``X-Auth-Token`` (T12).
+"""Cookie sessions for browsers, which cannot send ``X-Auth-Token``.
 
 A session cookie is accepted only for viewing pages, and signing out revokes it. There are two kinds of cookie:
 

@@ -1,4 +1,4 @@
-"""Signing in and out over HTTP: the form, the session cookie, and defenses against guessing and CSRF (T12)."""
+"""Signing in and out over HTTP: the form, the session cookie, and defenses against guessing and CSRF."""
 
 from __future__ import annotations
 
@@ -159,7 +159,7 @@ class SignIn:
 
 @dataclass(frozen=True)
 class RevokedSessions:
-    """The sessions that were signed out. Their digests are stored in the database, so all processes see them (T12).
+    """The sessions that were signed out. Their digests are stored in the database, so all processes see them.
 
     While the database is unavailable, the methods raise an error and no cookie is accepted.
     """

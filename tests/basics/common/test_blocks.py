@@ -1,4 +1,4 @@
-"""U13: each distinct block is parsed and hashed once, and the caches never change a result."""
+"""Each distinct block is parsed and hashed once, and the caches never change a result."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Request IDs never repeat, because they identify a write whose COMMIT was lost (R2)."""
+"""Request IDs never repeat, because they identify a write whose COMMIT was lost."""
 
 from __future__ import annotations
 

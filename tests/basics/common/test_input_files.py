@@ -1,4 +1,4 @@
-"""Every reader of a text file reports the line that ``grep -n`` shows, and no reader drops a duplicate key (R7)."""
+"""Every reader of a text file reports the line that ``grep -n`` shows, and no reader drops a duplicate key."""
 
 from __future__ import annotations
 

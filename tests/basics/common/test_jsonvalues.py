@@ -118,7 +118,7 @@ def test_types_are_compared_next_to_a_shared_container(other: Any, is_equal: boo
 
 
 def test_mypy_rejects_a_set() -> None:
-    """U44: if mypy accepted the set, it would report the comments below as unused."""
+    """If mypy accepted the set, it would report the comments below as unused."""
     with pytest.raises(TypeError):
         hash_value([frozenset()])  # type: ignore[list-item]
     with pytest.raises(TypeError):

@@ -1,4 +1,4 @@
-"""Secrets in a cloud's settings are never shown (U3, U20)."""
+"""Secrets in a cloud's settings are never shown."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U3: whatever surrounds a secret in invalid input, the secret is in no error, traceback, log, stored run or page."""
+"""Whatever surrounds a secret in invalid input, the secret is in no error, traceback, log, stored run or page."""
 
 from __future__ import annotations
 

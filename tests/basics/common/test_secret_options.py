@@ -1,4 +1,4 @@
-"""U20, YAML-20: a service's option is masked by its own name, and every option that OpenStack calls secret is
+"""A service's option is masked by its own name, and every option that OpenStack calls secret is
 masked."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The hint for a rejected certificate matches the reason (U12)."""
+"""The hint for a rejected certificate matches the reason."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U20: values are displayed short and masked, with their first difference visible."""
+"""Values are displayed short and masked, with their first difference visible."""
 
 from __future__ import annotations
 

@@ -206,7 +206,7 @@ LARGE_CHUNK = "nodes:\n" + "- a node with a name\n" * 1000
 
 
 def test_known_large_chunk_is_returned_as_the_same_object() -> None:
-    """U13: the caches then need not hash it again."""
+    """The caches then need not hash it again."""
     splitter = DocumentSplitter()
     first, second = (splitter.split(f"uid: {uid}\n{LARGE_CHUNK}z: 1\n") or [] for uid in (1, 22))
     assert first[1] is second[1]

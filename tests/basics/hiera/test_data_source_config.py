@@ -1,4 +1,4 @@
-"""The ``data_sources`` setting (U7)."""
+"""The ``data_sources`` setting."""
 
 import re
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""The one-to-one mapping between data sources and files (U7)."""
+"""The one-to-one mapping between data sources and files."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Compare reading and writing with Ruby, for generated and real documents (U11, U19)."""
+"""Compare reading and writing with Ruby, for generated and real documents."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def _assert_ruby_reads_new_files(ruby: RubyOracle, documents: list[dict[str, Any
 
 @pytest.mark.slow
 def test_ruby_reads_new_files(ruby: RubyOracle) -> None:
-    """YAML-12: ambiguous strings, numbers, keys and nested values keep their types and order."""
+    """Ambiguous strings, numbers, keys and nested values keep their types and order."""
     rng = random.Random(0)
     _assert_ruby_reads_new_files(ruby, [generate_json_document(rng) for _ in range(1000)])
 
@@ -213,7 +213,7 @@ def test_sample_of_real_keys_can_be_rewritten_and_reverted(ruby: RubyOracle) -> 
 @pytest.mark.needs("real-data")
 @pytest.mark.parametrize("node", ["fuel-9.2/node-7", "newton/node-1", "ocata/node-4"])
 def test_change_of_an_anchored_value_adds_no_line_to_globals(ruby: RubyOracle, node: str) -> None:
-    """U45: Fuel's ``globals`` task writes each shared value once, and refers to it with up to eleven aliases."""
+    """Fuel's ``globals`` task writes each shared value once, and refers to it with up to eleven aliases."""
     reader = HieraReader()
     document = reader.read((fixtures.require_data() / "recorded" / node / "etc/hiera/globals.yaml").read_bytes())
     controller = next(iter(cast("dict[str, Any]", document.values["aodh_nodes"])))

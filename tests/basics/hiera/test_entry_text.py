@@ -1,4 +1,4 @@
-"""A rewrite changes only the lines of the values that differ, and keeps the edits of other programs (U18, U45)."""
+"""A rewrite changes only the lines of the values that differ, and keeps the edits of other programs."""
 
 from __future__ import annotations
 

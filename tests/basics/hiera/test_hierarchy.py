@@ -1,4 +1,4 @@
-"""Parsing ``hiera.yaml`` gives the levels that Hiera reads (U24)."""
+"""Parsing ``hiera.yaml`` gives the levels that Hiera reads."""
 
 from __future__ import annotations
 

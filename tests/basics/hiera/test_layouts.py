@@ -1,4 +1,4 @@
-"""Detecting a node's layout and facts from its base files (U4, U7, F4)."""
+"""Detecting a node's layout and facts from its base files."""
 
 import pytest
 

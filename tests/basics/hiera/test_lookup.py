@@ -1,4 +1,4 @@
-"""Our lookups return the same values as Puppet and Hiera, for generated and real data (U24)."""
+"""Our lookups return the same values as Puppet and Hiera, for generated and real data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U36: the comment that marks a file with overrides."""
+"""The comment that marks a file with overrides."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_marker_is_found_below_lines_that_an_editor_has_added() -> None:
 
 
 def test_search_for_a_name_does_not_find_the_marker() -> None:
-    """U45: scripts run commands such as ``grep libvirt_type astute.yaml``."""
+    """Scripts run commands such as ``grep libvirt_type astute.yaml``."""
     marker = Marker((("libvirt_type",), ("vips", "public")), added=(("db", "caf\xe9"),), unknown=((string.printable,),))
     line = replace_marker(b"", marker)
     assert line.startswith(SENTENCE)

@@ -1,4 +1,4 @@
-"""Paths with Hiera's placeholders (U7)."""
+"""Paths with Hiera's placeholders."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Data sources of the real environments' nodes (U7, F4)."""
+"""Data sources of the real environments' nodes."""
 
 import pytest
 import yaml

@@ -1,4 +1,4 @@
-"""Plain scalars resolve as in Ruby (U11; cases YAML-01 to YAML-04, YAML-06, YAML-07, YAML-18)."""
+"""Plain scalars resolve as in Ruby."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Converting Ruby-only types to JSON and back (U19)."""
+"""Converting Ruby-only types to JSON and back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rewrites change as little as possible and can be reverted byte for byte (U10, U18)."""
+"""Rewrites change as little as possible and can be reverted byte for byte."""
 
 from __future__ import annotations
 

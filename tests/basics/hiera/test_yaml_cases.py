@@ -1,4 +1,4 @@
-"""Known YAML incompatibilities between Ruby and Python (cases YAML-01 to YAML-20). We follow Ruby in each."""
+"""Known YAML incompatibilities between Ruby and Python. We follow Ruby in each."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Loading of settings, with the origin of each value (U3)."""
+"""Loading of settings, with the origin of each value."""
 
 from __future__ import annotations
 
@@ -180,7 +180,7 @@ def test_misspelled_setting_gets_a_suggestion(settings_file: Path) -> None:
     "text", ["tenant: a\nparallel: 2\ntenant: b\n", "login:\n  username: a\n  username: b\n", '"tenant": a\ntenant: b']
 )
 def test_duplicate_setting_is_rejected(settings_file: Path, text: str) -> None:
-    """YAML would silently use the last one (R7)."""
+    """YAML would silently use the last one."""
     settings_file.write_text(text)
     with pytest.raises(SettingsError, match=r"at line [234], .* duplicate key"):
         read_settings({}, {}, settings_file)

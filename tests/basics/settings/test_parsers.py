@@ -1,4 +1,4 @@
-"""Every setting is parsed by the same rules, whatever its source (U3, F3).
+"""Every setting is parsed by the same rules, whatever its source.
 
 The result is either the value without surrounding whitespace, or an error that names the setting and its source and
 reveals no secret.

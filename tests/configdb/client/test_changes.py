@@ -1,4 +1,4 @@
-"""Read-modify-write never loses an acknowledged change, and reports what it really wrote (U16)."""
+"""Read-modify-write never loses an acknowledged change, and reports what it really wrote."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def test_rejected_write_is_retried() -> None:
 
 
 def test_write_whose_response_was_lost_is_reported_as_successful() -> None:
-    """The write succeeds, but its response is lost and the check fails, so the retry gets a 412 (RUN-07)."""
+    """The write succeeds, but its response is lost and the check fails, so the retry gets a 412."""
     _, client = create_scripted_client(
         json_response(200, '{"b": 1}', etag='"1"'),  # the first read
         ConnectionLostError("x"),  # the write

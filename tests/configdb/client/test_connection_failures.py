@@ -1,4 +1,4 @@
-"""Each way of failing to reach ConfigDB has its own message and exit code, and writes nothing (U5, U12, U14).
+"""Each way of failing to reach ConfigDB has its own message and exit code, and writes nothing.
 
 These tests run the deployment's command against real Keystone and ConfigDB servers, with real TLS.
 """
@@ -301,7 +301,7 @@ def test_endpoint_added_later_is_found_by_the_next_run(
 def test_missing_endpoint_falls_back_to_nailgun(
     servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The fallback is `/api/v1/config` on Nailgun, with the same login. The error names it if it is missing (U5)."""
+    """The fallback is `/api/v1/config` on Nailgun, with the same login. The error names it if it is missing."""
     nailgun = create_small_nailgun(5)
     nailgun.nodes = nailgun.nodes[:1]
     nailgun.validate_token = servers.keystone.is_valid
@@ -331,7 +331,7 @@ def test_missing_endpoint_falls_back_to_nailgun(
 def test_sync_succeeds_although_tokens_expire_during_the_run(
     servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each token is revoked after a few requests, as if it had expired (RUN-06)."""
+    """Each token is revoked after a few requests, as if it had expired."""
     request_counts: dict[str, int] = {}
 
     def get_status(token: str) -> int:

@@ -1,4 +1,4 @@
-"""Run the same calls against the embedded server and tuning-box 0.1.0, on SQLite and PostgreSQL (U6, U9, U16).
+"""Run the same calls against the embedded server and tuning-box 0.1.0, on SQLite and PostgreSQL.
 
 Set ``CONFIGDB_SYNC_CONTRACT_URL`` to test another server as well, such as tuning-box master. The servers differ in
 their ``Capabilities``, and in two more ways:
@@ -51,7 +51,7 @@ def test_capabilities_are_detected(client: ConfigDBClient, request: pytest.Fixtu
 
 
 def test_creating_a_component_is_idempotent(client: ConfigDBClient) -> None:
-    """The second call returns the existing component (RUN-04)."""
+    """The second call returns the existing component."""
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"c-{env_id}", ["a", "b/c"])
     assert [definition.name for definition in component.definitions] == ["a", "b/c"]
@@ -61,7 +61,7 @@ def test_creating_a_component_is_idempotent(client: ConfigDBClient) -> None:
 
 
 def test_clients_that_create_an_environment_concurrently_all_get_the_same_one(client: ConfigDBClient) -> None:
-    """Clients that lose the race read the winner's environment (RUN-04)."""
+    """Clients that lose the race read the winner's environment."""
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"c-{env_id}", ["a"])
     with ThreadPoolExecutor(6) as pool:
@@ -70,7 +70,7 @@ def test_clients_that_create_an_environment_concurrently_all_get_the_same_one(cl
 
 
 def test_existing_environment_with_other_levels_is_a_conflict(client: ConfigDBClient) -> None:
-    """An existing environment is only reused if it matches the request (RUN-04)."""
+    """An existing environment is only reused if it matches the request."""
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"c-{env_id}", ["a"])
     client.create_environment(env_id, [component.id], ["nodes"])
@@ -115,7 +115,7 @@ def test_missing_environment_returns_none(client: ConfigDBClient) -> None:
 
 
 def test_documents_round_trip(client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]) -> None:
-    """Values and overrides of a node and of the root are merged shallowly (U9, U10)."""
+    """Values and overrides of a node and of the root are merged shallowly."""
     env_id, definition_ids = sample_environment
     document: dict[str, Any] = {
         "text": "é\u2028\U0001f600",
@@ -146,7 +146,7 @@ def test_documents_round_trip(client: ConfigDBClient, sample_environment: tuple[
 def test_lookup_reports_the_level_of_each_key(
     client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
 ) -> None:
-    """tuning-box 0.1.0 has no ``show_lookup``, so the client computes the result (U16)."""
+    """tuning-box 0.1.0 has no ``show_lookup``, so the client computes the result."""
     env_id, definition_ids = sample_environment
     client.put_values(env_id, (), definition_ids["globals"], {"a": 0, "b": 0})
     client.put_overrides(env_id, NODE, definition_ids["globals"], {"a": 1, "c": {"x": None}})
@@ -237,7 +237,7 @@ def test_concurrent_writes_to_nodes_of_a_new_rack_need_no_retry(
 def test_definitions_are_added_and_components_attached(
     client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
 ) -> None:
-    """The client raises an error for tuning-box 0.1.0, which supports neither (U6)."""
+    """The client raises an error for tuning-box 0.1.0, which supports neither."""
     env_id, _ = sample_environment
     environment = client.get_environment(env_id)
     assert environment is not None
@@ -308,7 +308,7 @@ def test_conditional_write_detects_a_concurrent_change(
 def test_moved_definition_keeps_its_values(
     client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
 ) -> None:
-    """Values belong to the definition's ID. With tuning-box 0.1.0 the client raises an error instead (T7)."""
+    """Values belong to the definition's ID. With tuning-box 0.1.0 the client raises an error instead."""
     env_id, definition_ids = sample_environment
     definition_id = definition_ids["globals"]
     target_component = client.create_component(f"other-{env_id}", [])

@@ -1,4 +1,4 @@
-"""Setting and removing single keys of a document (U16)."""
+"""Setting and removing single keys of a document."""
 
 from __future__ import annotations
 

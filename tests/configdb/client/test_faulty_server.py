@@ -1,4 +1,4 @@
-"""With a faulty server on a real socket, the client never misreads data, hangs or leaks its token (U13)."""
+"""With a faulty server on a real socket, the client never misreads data, hangs or leaks its token."""
 
 from __future__ import annotations
 
@@ -234,14 +234,14 @@ def test_unrequested_encoding_is_rejected() -> None:
 
 
 def test_connection_reset_after_a_successful_write_is_not_an_error() -> None:
-    """The client reads the document back to learn the outcome (RUN-07)."""
+    """The client reads the document back to learn the outcome."""
     with connect_to_fake_server(scripted_http.reset, build_response(200, '{"a": 1}')) as (server, client):
         client.put_values(5, NODE, 1, {"a": 1})
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
 def test_write_is_retried_if_the_connection_was_reset_before_it_took_effect() -> None:
-    """The read shows that the write did not take effect (RUN-07)."""
+    """The read shows that the write did not take effect."""
     with connect_to_fake_server(scripted_http.reset, build_response(200, '{"a": 0}'), build_response(204)) as (
         server,
         client,
@@ -251,7 +251,7 @@ def test_write_is_retried_if_the_connection_was_reset_before_it_took_effect() ->
 
 
 def test_document_is_read_back_after_a_gateway_timeout() -> None:
-    """A 504 can arrive after the write has succeeded (RUN-07)."""
+    """A 504 can arrive after the write has succeeded."""
     with connect_to_fake_server(build_response(504, "<html>", "text/html"), build_response(200, '{"a": 1}')) as (
         server,
         client,
@@ -276,7 +276,7 @@ def test_connection_reset_before_creating_a_component_is_an_error() -> None:
 
 
 def test_failed_post_is_retried_only_if_the_component_does_not_exist() -> None:
-    """tuning-box 0.1.0 on SQLite returns 500 for concurrent requests, even if they succeeded (U13, RUN-04)."""
+    """tuning-box 0.1.0 on SQLite returns 500 for concurrent requests, even if they succeeded."""
     component_body = '{"id": 3, "name": "c", "resource_definitions": []}'
     with connect_to_fake_server(
         build_response(500, "{}"), build_response(200, "[]"), build_response(201, component_body)
@@ -304,7 +304,7 @@ def test_503_is_retried() -> None:
 
 
 def test_409_from_validation_is_an_error() -> None:
-    """The error includes the server's message (RUN-04)."""
+    """The error includes the server's message."""
     error_body = '{"msg": "(sqlite3.IntegrityError) CHECK constraint failed: level"}'
     with connect_to_fake_server(build_response(409, error_body), build_response(404, '{"message": "no"}')) as (
         server,
@@ -316,7 +316,7 @@ def test_409_from_validation_is_an_error() -> None:
 
 
 def test_401_with_a_fixed_token_is_not_retried() -> None:
-    """A fixed token cannot be renewed, and must not appear in the error (RUN-06)."""
+    """A fixed token cannot be renewed, and must not appear in the error."""
     error_body = f'{{"error": {{"code": 401, "message": "token {TOKEN} is bad"}}}}'
     with connect_to_fake_server(build_response(401, error_body)) as (server, client):
         with pytest.raises(AccessError) as exc_info:
@@ -326,7 +326,7 @@ def test_401_with_a_fixed_token_is_not_retried() -> None:
 
 
 def test_redirects_to_another_host_are_not_followed() -> None:
-    """The other host never receives a request (RUN-05)."""
+    """The other host never receives a request."""
     with scripted_http.run_server(build_response(200, '{"a": 1}')) as other_server:
         for status in (301, 302, 303, 307, 308):
             location = f"{other_server.url}/configdb{PATH}X"
@@ -360,7 +360,7 @@ def test_redirect_loop_is_an_error() -> None:
 
 
 def test_echoed_secret_is_not_shown() -> None:
-    """A secret from the request must not appear in the error (YAML-20)."""
+    """A secret from the request must not appear in the error."""
     error_body = '{"message": "cannot store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
     with connect_to_fake_server(build_response(422, error_body)) as (_, client):
         with pytest.raises(RequestRejectedError, match=r"cannot store .*admin\.password") as exc_info:

@@ -1,4 +1,4 @@
-"""Login against a real Keystone: catalog lookup, and tokens that expire or are revoked during a run (U5, RUN-06)."""
+"""Login against a real Keystone: catalog lookup, and tokens that expire or are revoked during a run."""
 
 from __future__ import annotations
 

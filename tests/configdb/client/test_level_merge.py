@@ -1,4 +1,4 @@
-"""Compare the merge rule with a simple reference implementation (U20)."""
+"""Compare the merge rule with a simple reference implementation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A ConfigDB server is reached with the master's login and certificate (U5, U12, F6)."""
+"""A ConfigDB server is reached with the master's login and certificate."""
 
 from __future__ import annotations
 

@@ -140,7 +140,7 @@ def test_error_message_is_extracted(body: str, text: str) -> None:
 @pytest.mark.slow
 @given(st.text(min_size=6, max_size=30), st.text(max_size=20), st.text(max_size=20))
 def test_echoed_secrets_are_masked(secret: str, prefix: str, suffix: str) -> None:
-    """A server's error message must not reveal the request body (YAML-20)."""
+    """A server's error message must not reveal the request body."""
     body = json.dumps({"message": f"{prefix} {secret} {suffix}"})
     message = json_bodies.extract_error_message(
         support.json_response(400, body), secrets=json.dumps({"password": secret}).encode()

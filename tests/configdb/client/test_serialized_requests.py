@@ -1,4 +1,4 @@
-"""U6, R1: requests to tuning-box never overlap, whereas those to the embedded server do."""
+"""Requests to tuning-box never overlap, whereas those to the embedded server do."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F8: a request in the queue for tuning-box gives up only if the server has stopped responding."""
+"""A request in the queue for tuning-box gives up only if the server has stopped responding."""
 
 from __future__ import annotations
 

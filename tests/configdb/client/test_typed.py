@@ -1,4 +1,4 @@
-"""Parsing of typed input, and rendering of values (U16)."""
+"""Parsing of typed input, and rendering of values."""
 
 from __future__ import annotations
 

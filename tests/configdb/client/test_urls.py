@@ -50,7 +50,7 @@ def test_invalid_base_url_is_rejected(text: str) -> None:
 
 
 def test_url_with_credentials_is_rejected() -> None:
-    """They would appear in every log (U3)."""
+    """They would appear in every log."""
     with pytest.raises(SettingsError, match="must not contain credentials") as exc_info:
         CONFIGDB.parse_base_url("http://user:CANARY@h/")
     assert "CANARY" not in str(exc_info.value)

@@ -19,7 +19,7 @@ from tests.support.configdb_server import Api, TickingClock
 
 BACKENDS = ("sqlite", "postgresql")
 WITH_ENCRYPTION_TOO = pytest.mark.parametrize("backend", [*BACKENDS, "encrypted"])
-"""Also runs a test on an encrypted database, which must make no difference (U30)."""
+"""Also runs a test on an encrypted database, which must make no difference."""
 MakeServer = Callable[..., Api]
 
 

@@ -1,4 +1,4 @@
-"""The component endpoints (U6), which match tuning-box apart from its bugs."""
+"""The component endpoints, which match tuning-box apart from its bugs."""
 
 from __future__ import annotations
 

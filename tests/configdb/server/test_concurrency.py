@@ -1,4 +1,4 @@
-"""Concurrent writers (R1): no acknowledged write is lost, and no request fails with a 5xx."""
+"""Concurrent writers: no acknowledged write is lost, and no request fails with a 5xx."""
 
 from __future__ import annotations
 

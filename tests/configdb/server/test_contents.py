@@ -1,4 +1,4 @@
-"""Parsing documents into their stored form (U17), with and without the cache."""
+"""Parsing documents into their stored form, with and without the cache."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The resource definition endpoints (U6)."""
+"""The resource definition endpoints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Values, overrides, effective data and ETags (U9, U10), which match tuning-box apart from its bugs."""
+"""Values, overrides, effective data and ETags, which match tuning-box apart from its bugs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U47: the ConfigDB API has no dry run, so it must not perform a write that asks for one."""
+"""The ConfigDB API has no dry run, so it must not perform a write that asks for one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""With encryption (U30), the server behaves exactly as without it, including its ETags.
+"""With encryption, the server behaves exactly as without it, including its ETags.
 
 The tests of documents, history and listings also run with encryption.
 """

@@ -1,4 +1,4 @@
-"""Environments and hierarchy levels (U6)."""
+"""Environments and hierarchy levels."""
 
 from __future__ import annotations
 

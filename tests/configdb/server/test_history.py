@@ -1,4 +1,4 @@
-"""Version history (U17): metadata, reading old versions, reverting and pruning."""
+"""Version history: metadata, reading old versions, reverting and pruning."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Key operations (U16), which follow tuning-box and report every bad path as ``KeyPathError``."""
+"""Key operations, which follow tuning-box and report every bad path as ``KeyPathError``."""
 
 from __future__ import annotations
 

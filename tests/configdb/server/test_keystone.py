@@ -123,7 +123,7 @@ def test_unconfirmed_token_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_operator_project_is_named_by_id_or_within_the_logins_domain(
     monkeypatch: pytest.MonkeyPatch, login: dict[str, str], project: tuple[str | None, ...], expected: bool
 ) -> None:
-    """T16: project names repeat across domains, and Keystone calls every project an admin project by default."""
+    """Project names repeat across domains, and Keystone calls every project an admin project by default."""
     names = (f"HTTP_X_PROJECT_{name}" for name in ("ID", "NAME", "DOMAIN_ID", "DOMAIN_NAME"))
     headers = build_identity_headers("admin") | dict(zip(names, project, strict=True))
     keystone_access = create_stubbed_access(

@@ -1,4 +1,4 @@
-"""Limits on document size, names and error message length (R4, R5)."""
+"""Limits on document size, names and error message length."""
 
 from __future__ import annotations
 

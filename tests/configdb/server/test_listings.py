@@ -1,4 +1,4 @@
-"""The endpoints that list a node's ETags and an environment's overrides (U13, U17)."""
+"""The endpoints that list a node's ETags and an environment's overrides."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ETAGS = "/environments/5/cluster/c1/nodes/n1/etags"
 
 
 def test_listings_support_conditional_requests(server: Api) -> None:
-    """Nodes poll these listings, and usually nothing has changed (U15)."""
+    """Nodes poll these listings, and usually nothing has changed."""
     for path, update_request in (
         ("/components", ("PATCH", "/components/1", {"name": "renamed"})),
         (ETAGS, ("PUT", NODE + "/values", {"a": 1})),
@@ -119,7 +119,7 @@ def test_overrides_are_listed_with_their_latest_change(server: Api) -> None:
 
 
 def test_revision_is_computed_again_only_after_a_commit(server: Api, make_server: MakeServer) -> None:
-    """U46: a poll is cheap, but never misses a change by this server or another one."""
+    """A poll is cheap, but never misses a change by this server or another one."""
     other_server, statements, revisions = make_server(), list[str](), []
     event.listen(server.application.database._engine, "before_cursor_execute", lambda *args: statements.append(args[2]))
     for writer, path, body in (

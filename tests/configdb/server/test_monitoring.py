@@ -1,4 +1,4 @@
-"""The health check and the metrics endpoint (U29)."""
+"""The health check and the metrics endpoint."""
 
 from __future__ import annotations
 

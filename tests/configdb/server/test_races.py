@@ -1,4 +1,4 @@
-"""Races between structural changes and writers, with two servers on one database (R1).
+"""Races between structural changes and writers, with two servers on one database.
 
 Each kind of structural change runs against every kind of writer. An acknowledged write must survive unless its level,
 definition or environment was deleted afterwards. No request may fail with a 5xx, or with a 4xx that the structural

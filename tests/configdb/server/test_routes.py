@@ -1,4 +1,4 @@
-"""Routing of the URLs below an environment (U9), which follows tuning-box."""
+"""Routing of the URLs below an environment, which follows tuning-box."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A cloud that goes through Fuel's life cycle, and knows what is true without asking the product (U48).
+"""A cloud that goes through Fuel's life cycle, and knows what is true without asking the product.
 
 Nailgun 9.2 has the following states. The transitions follow what a real master does.
 

@@ -1,4 +1,4 @@
-"""U34, U37: the tables of files and hazards agree with the catalogs that Puppet compiles from Fuel 9.2's manifests."""
+"""The tables of files and hazards agree with the catalogs that Puppet compiles from Fuel 9.2's manifests."""
 
 from __future__ import annotations
 

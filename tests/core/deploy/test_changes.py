@@ -1,4 +1,4 @@
-"""U34, U38: which keys are due, which of them need Fuel's tasks, and which options the services refuse."""
+"""Which keys are due, which of them need Fuel's tasks, and which options the services refuse."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U38: an option that no backend of Cinder reads is not deployed, and the plan names the key that works."""
+"""An option that no backend of Cinder reads is not deployed, and the plan names the key that works."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U37: who shares a batch, what a plan announces, and when a peer can stand in."""
+"""Who shares a batch, what a plan announces, and when a peer can stand in."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U34: the ``deploy`` command."""
+"""The ``deploy`` command."""
 
 from __future__ import annotations
 

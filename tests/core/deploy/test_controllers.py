@@ -1,4 +1,4 @@
-"""U37: one bad value costs one controller of three, and the printed way back repairs it."""
+"""One bad value costs one controller of three, and the printed way back repairs it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U29, U34: the stored counts are trusted only while every write to ConfigDB is accounted for."""
+"""The stored counts are trusted only while every write to ConfigDB is accounted for."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U37, U39, U43: a crashing daemon can be repaired in one command, and fails only a batch that changes its options."""
+"""A crashing daemon can be repaired in one command, and fails only a batch that changes its options."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U34: ``deploy`` redeploys the affected nodes in batches, and handles each of Nailgun's traps."""
+"""``deploy`` redeploys the affected nodes in batches, and handles each of Nailgun's traps."""
 
 from __future__ import annotations
 
@@ -343,7 +343,7 @@ def test_failure_after_fuel_has_rewritten_the_files_restores_the_overrides(
     fuel.engine.failing.add(failing_task)
     (error,) = fuel.env.deploy().errors
     assert failing_task[1] in error.message
-    # A task that fails on the node counts against the change, which is then blocked there (U39).
+    # A task that fails on the node counts against the change, which is then blocked there.
     password = NEW_PASSWORD if failing_task[0] == "master" else OLD_PASSWORD
     assert fuel.cloud.read(2, "globals")["neutron_config"]["database"]["passwd"] == password
     assert fuel.list_remaining() == ["2"]

@@ -1,4 +1,4 @@
-"""U38: an option goes live without Fuel's tasks, and a node on which it fails gets its old lines back."""
+"""An option goes live without Fuel's tasks, and a node on which it fails gets its old lines back."""
 
 from __future__ import annotations
 
@@ -455,7 +455,7 @@ class TestNewNodes:
         assert fuel.read_nova(6)[NEW_OPTION] == "long"
 
     def test_stage_itself_restarts_nothing(self, fuel: FuelCloud) -> None:
-        """F10: it would hold the master's Puppet meanwhile."""
+        """It would hold the master's Puppet meanwhile."""
         with mock.patch.object(type(fuel.env), "finish_new_nodes"):
             self.install(fuel, 6)
         assert NEW_OPTION not in fuel.read_nova(6)
@@ -503,7 +503,7 @@ def test_check_that_cannot_be_started_is_a_failure(computes: MemoryCloud) -> Non
 
 
 def test_form_that_the_warning_suggests_for_a_raw_override_reaches_the_service(fuel: FuelCloud) -> None:
-    """F11: the plan shows only the option, although Fuel's own file has an empty ``configuration``."""
+    """The plan shows only the option, although Fuel's own file has an empty ``configuration``."""
     cloud = fuel.cloud
     cloud.settings["data_sources"] = [name for name in cloud.settings["data_sources"] if name != "-override/common"]
     cloud.rewrite(4, configuration={})

@@ -1,4 +1,4 @@
-"""U38: a direct batch keeps the old lines until it has passed, and puts them back if it fails or is interrupted."""
+"""A direct batch keeps the old lines until it has passed, and puts them back if it fails or is interrupted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U39: a report that ends badly says what failed, the current state and one next step."""
+"""A report that ends badly says what failed, the current state and one next step."""
 
 from __future__ import annotations
 

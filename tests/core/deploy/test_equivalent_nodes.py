@@ -1,4 +1,4 @@
-"""U29, U34: a list and a dry run read one of the nodes that are alike, and say the same as if they had read all."""
+"""A list and a dry run read one of the nodes that are alike, and say the same as if they had read all."""
 
 from __future__ import annotations
 

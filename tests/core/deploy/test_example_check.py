@@ -1,4 +1,4 @@
-"""U43: the example for ``--check`` makes real requests to a real Keystone, under the nodes' Python 2.7.
+"""The example for ``--check`` makes real requests to a real Keystone, under the nodes' Python 2.7.
 
 ``ssh`` is a stand-in that runs its command on this machine, with a home directory for each node. The other OpenStack
 APIs are scripted, so that they can fail at a chosen step.

@@ -1,4 +1,4 @@
-"""U39: a failed value stays stopped by whatever route it comes back, and every overview says so."""
+"""A failed value stays stopped by whatever route it comes back, and every overview says so."""
 
 from __future__ import annotations
 

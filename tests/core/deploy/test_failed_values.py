@@ -1,4 +1,4 @@
-"""U39: a value that has failed a check reaches no further node, until a retry passes."""
+"""A value that has failed a check reaches no further node, until a retry passes."""
 
 from __future__ import annotations
 

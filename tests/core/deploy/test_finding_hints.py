@@ -1,4 +1,4 @@
-"""U48: following a finding's hint ends the finding.
+"""Following a finding's hint ends the finding.
 
 Each case causes a finding. The test then runs the commands that the finding itself suggests. If the hint also asks for
 something that is not a command, the case returns a ``Step`` that quotes the hint and does what it says.

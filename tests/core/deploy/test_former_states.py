@@ -1,4 +1,4 @@
-"""R8, U34: what ``deploy --quick`` stored up to release 0.1.1 still loads, and never counts as deployed."""
+"""What ``deploy --quick`` stored up to release 0.1.1 still loads, and never counts as deployed."""
 
 from __future__ import annotations
 

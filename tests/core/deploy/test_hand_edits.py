@@ -1,4 +1,4 @@
-"""U42: the plan lists the hand edits that a rollout takes along, and no other edit is deployed."""
+"""The plan lists the hand edits that a rollout takes along, and no other edit is deployed."""
 
 from __future__ import annotations
 
@@ -140,7 +140,6 @@ def test_plan_with_a_new_edit_exceeds_the_confirmed_one() -> None:
 
 @pytest.mark.slow
 def test_unusual_files_that_ruby_reads_do_not_stop_a_rollout(fuel: FuelCloud) -> None:
-    """U11."""
     for name, text in {"plugins/ended": "---\na: 1\n---\n", "plugins/dumped": "b: !binary |-\n  aGk=\n"}.items():
         fuel.cloud.write(2, name, {})
         fuel.cloud.path(2, name).write_text(text)

@@ -1,4 +1,4 @@
-"""U34, U37: when an item counts as healthy, and when a cluster can spare a member."""
+"""When an item counts as healthy, and when a cluster can spare a member."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ class TestFindStopped:
 
 
 class TestInterruptedWait:
-    """U39: only what a daemon with good settings never does counts against a value."""
+    """Only what a daemon with good settings never does counts against a value."""
 
     def interrupt(self, bus: ServiceBus, items: set[str], seconds: float, action: Callable[[], object]) -> set[str]:
         """Return what is blamed on node 1 after some seconds. The action happens right after the first sample."""

@@ -1,4 +1,4 @@
-"""U39: a held node keeps its values, whatever happens to the overrides that overlap the held keys."""
+"""A held node keeps its values, whatever happens to the overrides that overlap the held keys."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U39: what the outputs say about a hold is true, and the hold ends when Fuel makes it obsolete."""
+"""What the outputs say about a hold is true, and the hold ends when Fuel makes it obsolete."""
 
 from __future__ import annotations
 

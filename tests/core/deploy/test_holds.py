@@ -1,4 +1,4 @@
-"""U39: a rollout holds its whole change before the first batch, and only its success releases it."""
+"""A rollout holds its whole change before the first batch, and only its success releases it."""
 
 from __future__ import annotations
 

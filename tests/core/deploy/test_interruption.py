@@ -1,4 +1,4 @@
-"""U34: after an interruption, the next ``deploy`` follows the same transaction and finishes the work."""
+"""After an interruption, the next ``deploy`` follows the same transaction and finishes the work."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_fuels_next_deployment_syncs_all_nodes_although_a_batch_is_open(fuel: Fu
     fuel.engine.advance()
     fuel.env.overrides.set("workers", 9, node=3)
     fuel.engine.deploy_changes(force=True)
-    # The rollout's own change is still blocked on that node (U39).
+    # The rollout's own change is still blocked on that node.
     assert (fuel.read_nova(3)["DEFAULT/workers"], fuel.read_nova(3)["DEFAULT/debug"]) == (9, False)
 
 

@@ -1,4 +1,4 @@
-"""U48: the status ends with what it describes. ``test_life_cycle_machine.py`` combines these transitions at random."""
+"""The status ends with what it describes. ``test_life_cycle_machine.py`` combines these transitions at random."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U48, S8: in no history of Fuel's transitions does the status say something that is false about the nodes."""
+"""In no history of Fuel's transitions does the status say something that is false about the nodes."""
 
 from __future__ import annotations
 

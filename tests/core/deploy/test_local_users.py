@@ -1,4 +1,4 @@
-"""U41: whole rollouts with the real node programs under Python 2.7, on a node that has hostile users.
+"""Whole rollouts with the real node programs under Python 2.7, on a node that has hostile users.
 
 The node is a ``Container`` with the daemons of ``small_services``. Nailgun is the tests' fake.
 """

@@ -1,4 +1,4 @@
-"""U39: a node that reboots or stops responding during its check leaves the rollout unfinished, not failed."""
+"""A node that reboots or stops responding during its check leaves the rollout unfinished, not failed."""
 
 from __future__ import annotations
 

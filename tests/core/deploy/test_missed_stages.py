@@ -1,4 +1,4 @@
-"""F10: a stage that Fuel calls ready although it has not run deploys nothing, and is reported."""
+"""A stage that Fuel calls ready although it has not run deploys nothing, and is reported."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F10: an option goes only to the nodes that have its service, so that no task of Fuel fails because of it."""
+"""An option goes only to the nodes that have its service, so that no task of Fuel fails because of it."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def test_whole_mapping_is_divided_by_service(fuel: FuelCloud, *, is_raw: bool) -
 
 
 def test_first_sync_removes_what_an_earlier_release_wrote_and_leaves_nothing_to_deploy(fuel: FuelCloud) -> None:
-    # The version is part of a node's fingerprint, so the first sync after an upgrade examines every node (U13).
+    # The version is part of a node's fingerprint, so the first sync after an upgrade examines every node.
     with (
         mock.patch("configdb_sync.core.sync.read.fingerprint.__version__", "0.1.1"),
         mock.patch("configdb_sync.core.overrides.node_services._ALL_TYPES", frozenset()),

@@ -1,4 +1,4 @@
-"""U38: the services of new nodes are restarted, but only one node is at risk, and never a controller."""
+"""The services of new nodes are restarted, but only one node is at risk, and never a controller."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U42: whatever has happened before, a command that only observes does not change the plan."""
+"""Whatever has happened before, a command that only observes does not change the plan."""
 
 from __future__ import annotations
 

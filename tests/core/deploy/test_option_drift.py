@@ -1,4 +1,4 @@
-"""U38: an edit of an overridden option in its service's file is a finding, and ``deploy`` repairs it."""
+"""An edit of an overridden option in its service's file is a finding, and ``deploy`` repairs it."""
 
 from __future__ import annotations
 

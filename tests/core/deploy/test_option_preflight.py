@@ -1,4 +1,4 @@
-"""U38: a rollout asks the installed services about its options before its first batch."""
+"""A rollout asks the installed services about its options before its first batch."""
 
 from __future__ import annotations
 

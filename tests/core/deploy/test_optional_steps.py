@@ -1,4 +1,4 @@
-"""U44, F8: a bug in work that Puppet does not depend on is reported, and does not fail a stage."""
+"""A bug in work that Puppet does not depend on is reported, and does not fail a stage."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U38: all files whose readers are unknown are handled alike, whatever their resource types are called."""
+"""All files whose readers are unknown are handled alike, whatever their resource types are called."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U40: a plan shows what each node runs and will run, then the restarts, the interruptions and the notes."""
+"""A plan shows what each node runs and will run, then the restarts, the interruptions and the notes."""
 
 from __future__ import annotations
 

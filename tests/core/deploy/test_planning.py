@@ -1,4 +1,4 @@
-"""U34: which nodes share a batch, how the plan reads, and what a noop run may show."""
+"""Which nodes share a batch, how the plan reads, and what a noop run may show."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_file_that_nothing_reads_anywhere_does_not_disqualify_every_canary() -> 
 
 
 def test_key_can_be_tried_although_one_option_of_its_file_is_unused() -> None:
-    """U38: a compute node's agent tries a key that also has an option of Neutron's server."""
+    """A compute node's agent tries a key that also has an option of Neutron's server."""
     quota, debug = (ServiceOption("neutron_config", title) for title in ("quotas/quota_port", "DEFAULT/debug"))
     key = replace(NOVA_OPTION, options=frozenset({quota, debug}))
     nodes = [replace(build_node(number, key), unused_options=frozenset({quota})) for number in (2, 3, 4)]

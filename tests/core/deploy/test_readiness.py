@@ -1,4 +1,4 @@
-"""U43: a batch passes only if the APIs, routers, DHCP servers and volume backends that worked before it still work."""
+"""A batch passes only if the APIs, routers, DHCP servers and volume backends that worked before it still work."""
 
 from __future__ import annotations
 

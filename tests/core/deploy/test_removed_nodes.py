@@ -1,4 +1,4 @@
-"""Every output counts, plans and shows only the nodes that exist. A removed node's data is kept (U29, U35)."""
+"""Every output counts, plans and shows only the nodes that exist. A removed node's data is kept."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U39: a repair is possible while Fuel has saved changes, Fuel skips none of them, and a way back is accepted."""
+"""A repair is possible while Fuel has saved changes, Fuel skips none of them, and a way back is accepted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U40: a rule that repeats what a node already runs needs no batch, and any doubt about that means that it does."""
+"""A rule that repeats what a node already runs needs no batch, and any doubt about that means that it does."""
 
 from __future__ import annotations
 

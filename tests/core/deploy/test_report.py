@@ -1,4 +1,4 @@
-"""U34: Nailgun's history decides whether a transaction did its work, whatever the transaction's own status."""
+"""Nailgun's history decides whether a transaction did its work, whatever the transaction's own status."""
 
 from __future__ import annotations
 

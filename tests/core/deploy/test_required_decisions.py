@@ -1,4 +1,4 @@
-"""F8: a doubt about a computed file does not stop a rollout, which often settles it."""
+"""A doubt about a computed file does not stop a rollout, which often settles it."""
 
 from __future__ import annotations
 

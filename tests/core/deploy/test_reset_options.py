@@ -1,4 +1,4 @@
-"""U38: an override does not stay deployed if one of Fuel's tasks may have kept it from a service."""
+"""An override does not stay deployed if one of Fuel's tasks may have kept it from a service."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U43: a daemon that a batch restarts must pass its own probes, whatever they said before."""
+"""A daemon that a batch restarts must pass its own probes, whatever they said before."""
 
 from __future__ import annotations
 

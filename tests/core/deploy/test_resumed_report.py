@@ -1,4 +1,4 @@
-"""U34, U37: the report tells the truth about what a rollout did to finish an earlier one, however it ends."""
+"""The report tells the truth about what a rollout did to finish an earlier one, however it ends."""
 
 from __future__ import annotations
 

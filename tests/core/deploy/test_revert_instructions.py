@@ -1,4 +1,4 @@
-"""U37: the advice after a failed rollout never brings a bad value back."""
+"""The advice after a failed rollout never brings a bad value back."""
 
 from __future__ import annotations
 

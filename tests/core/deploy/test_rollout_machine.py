@@ -1,4 +1,4 @@
-"""U39, F10: in no history of overrides, rollouts and Fuel's own deployments does a held node's value change.
+"""In no history of overrides, rollouts and Fuel's own deployments does a held node's value change.
 
 The model knows nothing of how the product holds a change. When a plan is confirmed, it notes two things:
 

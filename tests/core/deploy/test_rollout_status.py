@@ -1,4 +1,4 @@
-"""Rollouts and offline nodes in the status that tenants read (S8)."""
+"""Rollouts and offline nodes in the status that tenants read."""
 
 from __future__ import annotations
 

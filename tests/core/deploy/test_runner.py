@@ -1,4 +1,4 @@
-"""U34, U37: what keeps a rollout from starting a batch, and what stops it after one."""
+"""What keeps a rollout from starting a batch, and what stops it after one."""
 
 from __future__ import annotations
 

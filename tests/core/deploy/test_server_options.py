@@ -1,4 +1,4 @@
-"""U37, U38: an option that only Neutron's server uses restarts no agent, neither now nor in a later rollout."""
+"""An option that only Neutron's server uses restarts no agent, neither now nor in a later rollout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U40: a change is judged by what each daemon will read, and the way back costs what the way there did."""
+"""A change is judged by what each daemon will read, and the way back costs what the way there did."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U34: ``deploy`` succeeds only if every service still runs, and has read its options."""
+"""``deploy`` succeeds only if every service still runs, and has read its options."""
 
 from __future__ import annotations
 

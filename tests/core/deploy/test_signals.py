@@ -1,4 +1,4 @@
-"""U39: real signals to a process that runs ``deploy``, and what the other commands say after it has been killed."""
+"""Real signals to a process that runs ``deploy``, and what the other commands say after it has been killed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U37: when a series of samples shows that an item is stable, and when that it has failed."""
+"""When a series of samples shows that an item is stable, and when that it has failed."""
 
 from __future__ import annotations
 

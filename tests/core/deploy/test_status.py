@@ -1,4 +1,4 @@
-"""U29, U34: status, lists, the watch, the metrics and the post stage tell pending, synced and deployed apart."""
+"""Status, lists, the watch, the metrics and the post stage tell pending, synced and deployed apart."""
 
 from __future__ import annotations
 

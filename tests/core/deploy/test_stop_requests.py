@@ -1,4 +1,4 @@
-"""U39: a request to stop leaves no batch open, and any other exit says what is still open."""
+"""A request to stop leaves no batch open, and any other exit says what is still open."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U37, U38: the supervisor of the services verifies what it writes, and touches nothing else."""
+"""The supervisor of the services verifies what it writes, and touches nothing else."""
 
 from __future__ import annotations
 

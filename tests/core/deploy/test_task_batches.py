@@ -1,4 +1,4 @@
-"""U34: a transaction counts only if it is known to have done its work, and is followed after an interruption."""
+"""A transaction counts only if it is known to have done its work, and is followed after an interruption."""
 
 from __future__ import annotations
 

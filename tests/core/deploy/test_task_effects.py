@@ -1,4 +1,4 @@
-"""U34, U37: a plan announces what Fuel's tasks restart or start unasked."""
+"""A plan announces what Fuel's tasks restart or start unasked."""
 
 from __future__ import annotations
 

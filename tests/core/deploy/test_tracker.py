@@ -1,4 +1,4 @@
-"""U34: which of Fuel's own transactions count as a deployment of a key, and what takes that back."""
+"""Which of Fuel's own transactions count as a deployment of a key, and what takes that back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U34: whatever happens to a node, "deployed" after a sync implies that its service has the current value."""
+"""Whatever happens to a node, "deployed" after a sync implies that its service has the current value."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U36: a deployment can end at any point. What its tasks wrote is Fuel's, and a later edit is still an edit."""
+"""A deployment can end at any point. What its tasks wrote is Fuel's, and a later edit is still an edit."""
 
 from __future__ import annotations
 

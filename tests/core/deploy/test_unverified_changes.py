@@ -1,4 +1,4 @@
-"""U42: Fuel may deploy a change that no rollout has tried, but the operator is told, and the nodes are checked."""
+"""Fuel may deploy a change that no rollout has tried, but the operator is told, and the nodes are checked."""
 
 from __future__ import annotations
 

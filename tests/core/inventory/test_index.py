@@ -1,4 +1,4 @@
-"""The index of nodes in ConfigDB is only a cache (U25)."""
+"""The index of nodes in ConfigDB is only a cache."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One syntax for key paths, and access to the values at them (U25)."""
+"""One syntax for key paths, and access to the values at them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One resolver for node names, roles and levels (U16, U25)."""
+"""One resolver for node names, roles and levels."""
 
 from __future__ import annotations
 

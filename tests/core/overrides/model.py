@@ -1,4 +1,4 @@
-"""What the nodes' files should hold, computed naively from the specified behavior (U32).
+"""What the nodes' files should hold, computed naively from the specified behavior.
 
 This is the oracle of ``test_machine.py``, so it must import nothing from the package. A node has one role here, so
 rules never conflict.

@@ -1,4 +1,4 @@
-"""Check that all outputs agree about each key, and that the files confirm it (U29, U32)."""
+"""Check that all outputs agree about each key, and that the files confirm it."""
 
 from __future__ import annotations
 

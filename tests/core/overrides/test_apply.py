@@ -1,4 +1,4 @@
-"""Export and apply overrides files, through the API and the command line (U28)."""
+"""Export and apply overrides files, through the API and the command line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U17: the changes that no longer fit in the rules document are archived exactly once, and can be purged (T5)."""
+"""The changes that no longer fit in the rules document are archived exactly once, and can be purged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Output starts with the result, and does not grow with the number of nodes that share a cause (U14)."""
+"""Output starts with the result, and does not grow with the number of nodes that share a cause."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An override changes only what it names (U18, U25, U27, U32). Concurrent changes are in ``test_races.py``."""
+"""An override changes only what it names. Concurrent changes are in ``test_races.py``."""
 
 from __future__ import annotations
 
@@ -166,7 +166,7 @@ def test_rule_applies_again_after_a_clock_that_was_past_its_expiry_is_corrected(
 @pytest.mark.parametrize("server", ["sqlite"])
 @pytest.mark.parametrize("value", [2, REMOVE, 1], ids=["changed", "removed", "same"])
 def test_block_from_fuel_replaces_the_copy_that_a_rule_created(cloud: Cloud, value: object) -> None:
-    """U18: Fuel's new block shares most leaves with the copy, but they are not ours to remove."""
+    """Fuel's new block shares most leaves with the copy, but they are not ours to remove."""
     cloud.rewrite(1, "globals", debug=False)
     cloud.sync()
     cloud.env.overrides.set("nova.port", value, node=1, data_source="globals", new_key=True)

@@ -1,4 +1,4 @@
-"""A rule that replaces a whole list is reported once Fuel changes that list (U32)."""
+"""A rule that replaces a whole list is reported once Fuel changes that list."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Removing all overrides at once, and --sync on the commands that change overrides (U28)."""
+"""Removing all overrides at once, and --sync on the commands that change overrides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Raw documents beside rules (U16, U25)."""
+"""Raw documents beside rules."""
 
 from __future__ import annotations
 
@@ -211,7 +211,7 @@ def test_rule_that_replaces_a_synced_raw_override_starts_as_synced(cloud: Cloud)
 
 
 def test_raw_override_that_another_tool_has_replaced_has_no_author(cloud: Cloud) -> None:
-    """U27: the other tool adds no history entry, so the newest entry describes an older value."""
+    """The other tool adds no history entry, so the newest entry describes an older value."""
     cloud.env.config.override({"workers": 4}, data_source="astute", node=2, reason="ticket 7")
     assert [status.to_output().reason for status in cloud.env.overrides.list()] == ["ticket 7"]
     cloud.put_overrides(2, "astute", {"workers": 8})

@@ -1,4 +1,4 @@
-"""R8, U18: a record that is damaged in any way counts as lost, never as "nothing is overridden"."""
+"""A record that is damaged in any way counts as lost, never as "nothing is overridden"."""
 
 from __future__ import annotations
 

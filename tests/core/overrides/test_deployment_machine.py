@@ -1,4 +1,4 @@
-"""F8, U36: no history of rules, settings and plugins makes a stage fail, or leaves a wrong value unreported.
+"""No history of rules, settings and plugins makes a stage fail, or leaves a wrong value unreported.
 
 ``test_machine.py`` predicts every file, and so needs files whose own values are known. Here tasks compute files from
 overridden values, and only what an operator relies on is asserted.

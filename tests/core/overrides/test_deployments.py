@@ -1,4 +1,4 @@
-"""F8: a stage fails only if a deploying node could otherwise get wrong values."""
+"""A stage fails only if a deploying node could otherwise get wrong values."""
 
 from __future__ import annotations
 
@@ -552,7 +552,7 @@ def test_password_below_a_rule_does_not_return_to_a_deleted_block(cloud: Cloud, 
 
 
 def test_broken_file_stays_an_error_while_its_node_is_offline(fuel: Fuel) -> None:
-    """S8: skipping a node says nothing about its files."""
+    """Skipping a node says nothing about its files."""
     fuel.cloud.path(1, "globals").write_text("a: [")
     assert fuel.cloud.env.sync().exit_code != 0
     fuel.nailgun.get_node("1")["online"] = False

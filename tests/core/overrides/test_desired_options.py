@@ -1,4 +1,4 @@
-"""A rule's value reaches the service's file, whatever else says ``ensure: absent`` (U38)."""
+"""A rule's value reaches the service's file, whatever else says ``ensure: absent``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The format of the overrides file (U28)."""
+"""The format of the overrides file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U47: a sync reports a value that a raw override holds back, without waiting for the watcher."""
+"""A sync reports a value that a raw override holds back, without waiting for the watcher."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U25: a file above ``globals`` can hide what Fuel's ``globals`` task derives from an override."""
+"""A file above ``globals`` can hide what Fuel's ``globals`` task derives from an override."""
 
 from __future__ import annotations
 

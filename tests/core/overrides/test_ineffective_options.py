@@ -1,4 +1,4 @@
-"""U38: an option that is written and read, but does not have the expected effect, gets a warning."""
+"""An option that is written and read, but does not have the expected effect, gets a warning."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F11: a raw override whose key is written as on the command line gets a warning with the form that works."""
+"""A raw override whose key is written as on the command line gets a warning with the form that works."""
 
 from __future__ import annotations
 

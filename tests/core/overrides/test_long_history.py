@@ -1,4 +1,4 @@
-"""U17: commands show who changed a key, even after many later changes, and a sync does not pay for that."""
+"""Commands show who changed a key, even after many later changes, and a sync does not pay for that."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""After any history, a sync gives each file Fuel's latest values plus the overrides in force (U18, U28, U32, U36)."""
+"""After any history, a sync gives each file Fuel's latest values plus the overrides in force."""
 
 from __future__ import annotations
 
@@ -447,7 +447,7 @@ class OverridesMachine(RuleBasedStateMachine):
         """Predict the effect of a lost state on null base values in ``globals``, and return whether there are any.
 
         ConfigDB also stores null for a base value that is lost, so a sync without records does not trust it. If
-        ``astute`` explains the overridden value, the sync takes the base value from there (U36).
+        ``astute`` explains the overridden value, the sync takes the base value from there.
         """
         fuel = self.model.fuel
         node_ids = [node_id for node_id in fuel if fuel[node_id].get("globals", {}).get("workers", REMOVED) is None]
@@ -530,10 +530,10 @@ class OverridesMachine(RuleBasedStateMachine):
         """If ``sync`` is true, sync and check that the cloud matches the model."""
         if not sync:
             return
-        # If an override has removed the key too, only the user knows that Fuel no longer has it (U36).
+        # If an override has removed the key too, only the user knows that Fuel no longer has it.
         report = self.cloud.env.sync(accept="node" if self.has_fuel_dropped_key else None)
         if self.are_records_lost:
-            # Without records, the sync asks about an override that has ended rather than guess (U18).
+            # Without records, the sync asks about an override that has ended rather than guess.
             assert all(isinstance(problem, AmbiguousError) for problem in report.problems)
             report = self.cloud.env.sync(accept="configdb")
         assert report.exit_code == 0, str(report)

@@ -1,4 +1,4 @@
-"""F10: which options a node gets, given its roles, Fuel's settings and the files that were seen."""
+"""Which options a node gets, given its roles, Fuel's settings and the files that were seen."""
 
 from __future__ import annotations
 

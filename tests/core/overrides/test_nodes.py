@@ -1,4 +1,4 @@
-"""The node commands, and one resolver for all commands (U18, U25, U32)."""
+"""The node commands, and one resolver for all commands."""
 
 from __future__ import annotations
 

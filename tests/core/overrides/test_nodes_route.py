@@ -1,4 +1,4 @@
-"""U46, U47: a tool lists the nodes with the values that Puppet reads, and can tell them from masked values."""
+"""A tool lists the nodes with the values that Puppet reads, and can tell them from masked values."""
 
 from __future__ import annotations
 

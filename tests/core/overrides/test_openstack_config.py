@@ -1,4 +1,4 @@
-"""``override apply`` takes the files of Fuel's ``openstack-config`` (U38)."""
+"""``override apply`` takes the files of Fuel's ``openstack-config``."""
 
 from __future__ import annotations
 

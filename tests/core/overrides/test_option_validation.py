@@ -1,4 +1,4 @@
-"""``override`` and ``lookup`` ask the installed service about its options (U38)."""
+"""``override`` and ``lookup`` ask the installed service about its options."""
 
 from __future__ import annotations
 
@@ -128,7 +128,7 @@ def test_correct_options_get_no_warning(cloud: Cloud, nodes: InstalledServices) 
 
 @pytest.mark.usefixtures("nodes")
 def test_an_option_in_the_wrong_section_of_cinder_gets_the_right_key(cloud: Cloud) -> None:
-    """U38: the installed source says which options belong to a backend."""
+    """The installed source says which options belong to a backend."""
     advice = {
         "DEFAULT/reserved_percentage": "LVM-backend/reserved_percentage and cinder.conf:RBD-backend/",
         "DEFAULT/volume_clear": "also set cinder.conf:LVM-backend/volume_clear",
@@ -232,7 +232,7 @@ def test_a_stage_neither_asks_nor_waits(
 
     monkeypatch.setattr(NodeServices, "describe_options", describe_during_a_stage)
     assert set_options(cloud, {QUOTA: 5}) == []
-    # The stage lists the daemons, because the option is unverified (U42), but it imports no service.
+    # The stage lists the daemons, because the option is unverified, but it imports no service.
     nodes.asked_ids.clear()
     cloud.sync(stage=Stage.MAIN)
     assert (len(reports), nodes.asked_ids) == (1, [])

@@ -1,4 +1,4 @@
-"""U36: a sync tells its own writes, Fuel's and a person's apart, and asks where it cannot."""
+"""A sync tells its own writes, Fuel's and a person's apart, and asks where it cannot."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U33: Fuel's ``globals`` task stores some settings under several names, and an override changes only one."""
+"""Fuel's ``globals`` task stores some settings under several names, and an override changes only one."""
 
 from __future__ import annotations
 

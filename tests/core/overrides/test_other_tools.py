@@ -1,4 +1,4 @@
-"""Overrides that other tools write through the ConfigDB API (U32)."""
+"""Overrides that other tools write through the ConfigDB API."""
 
 from __future__ import annotations
 

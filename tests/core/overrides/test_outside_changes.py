@@ -1,4 +1,4 @@
-"""S8: the status follows the overrides that another machine changes in the same ConfigDB."""
+"""The status follows the overrides that another machine changes in the same ConfigDB."""
 
 from __future__ import annotations
 

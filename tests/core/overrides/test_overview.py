@@ -1,4 +1,4 @@
-"""The overview describes the cloud, whatever the last run covered, and a command syncs only its nodes (U29, U36)."""
+"""The overview describes the cloud, whatever the last run covered, and a command syncs only its nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Free text from other plugins is masked for tenants, and Fuel's own data remains readable (T17)."""
+"""Free text from other plugins is masked for tenants, and Fuel's own data remains readable."""
 
 from __future__ import annotations
 

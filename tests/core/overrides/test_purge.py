@@ -1,4 +1,4 @@
-"""T5: after a tenant's purge, no file of the master has its secrets, and the next sync removes its overrides."""
+"""After a tenant's purge, no file of the master has its secrets, and the next sync removes its overrides."""
 
 from __future__ import annotations
 

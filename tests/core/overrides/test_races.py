@@ -1,4 +1,4 @@
-"""Concurrent commands and syncs lose nothing (U32).
+"""Concurrent commands and syncs lose nothing.
 
 One operation is paused before one of its requests while the other runs to its end, so no test depends on timing.
 """

@@ -1,4 +1,4 @@
-"""U47: a write through the ConfigDB API gets the warnings that the ``config`` commands print."""
+"""A write through the ConfigDB API gets the warnings that the ``config`` commands print."""
 
 from __future__ import annotations
 

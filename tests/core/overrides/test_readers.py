@@ -1,4 +1,4 @@
-"""Changes of rules name the tasks that may read their keys, and accept new keys that have a reader (U25, U33)."""
+"""Changes of rules name the tasks that may read their keys, and accept new keys that have a reader."""
 
 from __future__ import annotations
 

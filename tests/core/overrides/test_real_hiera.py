@@ -1,4 +1,4 @@
-"""Hiera itself returns a rule's value in every kind of lookup, on files that Fuel wrote (U18, U32)."""
+"""Hiera itself returns a rule's value in every kind of lookup, on files that Fuel wrote."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Precedence, placement and conflicts of rules, and the states that follow (U25, U32)."""
+"""Precedence, placement and conflicts of rules, and the states that follow."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str 
     [({"b": 2}, None), ({"a": {"y": 2}}, None), ({"a": {"x": 2}, "b": 2}, None), ({"a": {"x": 2}}, "globals")],
 )
 def test_raw_mapping_is_shadowed_only_if_a_merge_hides_all_of_it(mapping: dict[str, object], cause: str | None) -> None:
-    """F11: service options that were set over HTTP take effect next to those in other files."""
+    """Service options that were set over HTTP take effect next to those in other files."""
     raw = RawOverride(RawAddress("astute", (), "nova"), NOVA | {"options": mapping})
     values = {**DATA_IN_TWO_SOURCES.values, "globals": {"nova": {"options": {"a": {"x": 1}}}}}
     rendering = render_rules(replace(DATA_IN_TWO_SOURCES, values=values, raw=(raw,)), [])

@@ -1,4 +1,4 @@
-"""Tenants and operators read one status, which follows its causes in both directions (S8, T7, T16)."""
+"""Tenants and operators read one status, which follows its causes in both directions."""
 
 from __future__ import annotations
 

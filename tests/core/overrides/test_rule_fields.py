@@ -1,4 +1,4 @@
-"""No path loses a field of a rule, and a new field does not damage the stored rules (U27, U28, R8).
+"""No path loses a field of a rule, and a new field does not damage the stored rules.
 
 The tests follow the declaration of ``Rule``, so they also cover a field that is added later.
 """

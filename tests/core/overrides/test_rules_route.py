@@ -1,4 +1,4 @@
-"""U46: a tool declares a named set of rules over HTTP."""
+"""A tool declares a named set of rules over HTTP."""
 
 from __future__ import annotations
 
@@ -82,7 +82,6 @@ def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud
 
 
 def test_history_tells_a_removal_from_a_change(cloud: Cloud, api: AdminEndpoint) -> None:
-    """U17."""
     put(api, PORT, WORKERS)
     put(api, WORKERS | {"value": 5})
     entries = cloud.cli("history", "list", "--key", "nova.port", "--format", "json").json["entries"]
@@ -93,7 +92,6 @@ def test_history_tells_a_removal_from_a_change(cloud: Cloud, api: AdminEndpoint)
 
 
 def test_lookup_names_the_author_of_the_rule_that_wins(cloud: Cloud, api: AdminEndpoint) -> None:
-    """U17."""
     api("PUT", URL, {"overrides": [PORT], "reason": "ticket 7"})
     cloud.env.overrides.set("nova.port", 9, all_nodes=True)
 
@@ -397,7 +395,6 @@ def test_offline_node_delays_a_set_only_if_it_lacks_a_value(cloud: Cloud, api: A
 
 
 def test_secrets_are_masked_and_marked_in_every_response(cloud: Cloud, api: AdminEndpoint) -> None:
-    """U47."""
     entry = {"key": "nova.db_password", "all": True}
     replies = [put(api, entry | {"value": f"CANARY-{number}"}) for number in range(2)]
     replies += [api.get(URL), api("DELETE", URL), api.get("/audit")]

@@ -1,4 +1,4 @@
-"""U17, U32: on ``serve configdb``, another tool's write means what ``config override`` means."""
+"""On ``serve configdb``, another tool's write means what ``config override`` means."""
 
 from __future__ import annotations
 
@@ -142,7 +142,7 @@ def test_other_environments_keep_the_merge_of_tuning_box(api: Api) -> None:
 def test_every_kind_of_write_warns_about_a_literal_key(
     cloud: Cloud, api: Api, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """F11: the status, the body and the stored document stay as in tuning-box."""
+    """The status, the body and the stored document stay as in tuning-box."""
     key = "nova.conf:DEFAULT/debug"
     writes: tuple[tuple[str, str, object, bool], ...] = (
         ("PUT", build_url(), {key: True}, True),

@@ -1,4 +1,4 @@
-"""F8: the data sources that tuning-box 0.1.0 keeps in extra components survive a move to another server."""
+"""The data sources that tuning-box 0.1.0 keeps in extra components survive a move to another server."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def assert_overrides_apply_and_end(fuel: Fuel) -> None:
     fuel.cloud.env.overrides.unset("endpoint", all_nodes=True)
     fuel.cloud.sync()
     assert fuel.look_up(1, "endpoint") == "local.example"
-    # The plugin's task writes its file after the stage main, which is reported (U38). The migration adds no finding.
+    # The plugin's task writes its file after the stage main, which is reported. The migration adds no finding.
     causes = {finding.text.partition(",")[0] for finding in fuel.list_findings()}
     assert causes == {f"a task erased the override of {key} from {COMPUTED}.yaml" for key in ("endpoint", "host")}
 

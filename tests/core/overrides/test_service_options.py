@@ -1,4 +1,4 @@
-"""An option of a service takes one rule under ``configuration``, and leaves the other options alone (U25)."""
+"""An option of a service takes one rule under ``configuration``, and leaves the other options alone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Only what was seen in a node's files changes the state of its keys, and all outputs have that state (U29, U32)."""
+"""Only what was seen in a node's files changes the state of its keys, and all outputs have that state."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``status`` reads the nodes' documents only if its stored counts may be wrong, and is right either way (U29)."""
+"""``status`` reads the nodes' documents only if its stored counts may be wrong, and is right either way."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rules survive damage and moves, hide sensitive values, and cost an idle sync almost nothing (U32)."""
+"""Rules survive damage and moves, hide sensitive values, and cost an idle sync almost nothing."""
 
 from __future__ import annotations
 

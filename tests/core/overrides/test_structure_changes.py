@@ -1,4 +1,4 @@
-"""U6, F11: an API request that breaks the next sync gets a warning, and the repair from ``doctor`` works."""
+"""An API request that breaks the next sync gets a warning, and the repair from ``doctor`` works."""
 
 from __future__ import annotations
 

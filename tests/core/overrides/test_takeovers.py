@@ -1,4 +1,4 @@
-"""A rule that a file or the command line only takes over is not changed, in any output (U17, U28)."""
+"""A rule that a file or the command line only takes over is not changed, in any output."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rules and raw overrides through the tenant API, the status page and a tenant's life cycle (T5, T12, U35)."""
+"""Rules and raw overrides through the tenant API, the status page and a tenant's life cycle."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_level_accepts_any_name_of_a_node(api: Api) -> None:
 
 @pytest.mark.sample("sqlite")
 def test_move_action_changes_with_every_change_of_the_data(cloud: Cloud, api: Api) -> None:
-    """T10, T11. This includes tuning-box, which counts no writes."""
+    """This includes tuning-box, which counts no writes."""
     assert api.put("/v1.0/other").status == 201
     url = build_move_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"), "other")
 
@@ -213,7 +213,7 @@ def test_deleted_tenant_is_reported_although_no_node_has_changed(cloud: Cloud) -
 
 @sqlite_only
 def test_deleting_an_owner_warns_and_the_way_out_works(cloud: Cloud, api: Api) -> None:
-    """F8, T5: the API, the command and ``status`` give the same warning."""
+    """The API, the command and ``status`` give the same warning."""
     cloud.cli("override", "set", "workers=4", "--all", "--sync")
     response = api("DELETE", "/v1.0/admin")
     warning = response.headers["x-configdb-warning"]

@@ -1,4 +1,4 @@
-"""U7, F8: a file that contains overrides is never silently forgotten."""
+"""A file that contains overrides is never silently forgotten."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One log of runs and changes, and undo (U17)."""
+"""One log of runs and changes, and undo."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U44: the faults that generated clouds have revealed. See ``tests/core/sync/test_generated_clouds.py``."""
+"""The faults that generated clouds have revealed. See ``tests/core/sync/test_generated_clouds.py``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Bad rules are rejected, and values take the type of those they replace (U25, U27)."""
+"""Bad rules are rejected, and values take the type of those they replace."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""No outdated value stays on a node without a warning (U18, U27, U32)."""
+"""No outdated value stays on a node without a warning."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_only_node_specific_overrides_of_a_removed_node_are_reported_as_orphaned
 @pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Cloud) -> None:
-    """U25: a rule in a shadowed data source is ineffective, but one with an exception for a single node is not."""
+    """A rule in a shadowed data source is ineffective, but one with an exception for a single node is not."""
     cloud.rewrite(1, "globals", nova={"port": 1})
     cloud.sync()
     cloud.env.overrides.set("nova.port", 2, all_nodes=True, data_source="astute")

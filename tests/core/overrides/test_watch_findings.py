@@ -1,4 +1,4 @@
-"""U29: what the watch reports and counts about rules and raw overrides."""
+"""What the watch reports and counts about rules and raw overrides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U24, U26: the commands ``lookup``, ``find`` and ``diff``."""
+"""The commands ``lookup``, ``find`` and ``diff``."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def test_explanation_lists_all_documents_with_the_key(synced_cli: CommandLine) -
 
 @pytest.mark.slow
 def test_node_can_be_named_by_id_host_name_or_fqdn(synced_cli: CommandLine) -> None:
-    """U25: an unknown node is refused, so each of a node's names must be known."""
+    """An unknown node is refused, so each of a node's names must be known."""
     for name in ("3", "node-3", "NODE-3.example.com"):
         assert synced_cli("lookup", "nova.debug", "--node", name).out == "true\n"
     result = synced_cli("config", "override", "--level", "nodes=node-3", "--set", "nova.workers=9")
@@ -310,7 +310,7 @@ def test_real_environment_gives_the_same_lookups_from_configdb_and_files(cli: Co
 
 @pytest.mark.slow
 def test_raw_override_defaults_to_the_data_source_that_puppet_reads(synced_cli: CommandLine, nodes_dir: Path) -> None:
-    """U25: an override in a data source that a higher one hides would have no effect."""
+    """An override in a data source that a higher one hides would have no effect."""
     result = synced_cli("config", "override", "--level", "nodes=1", "--key", "debug", *SET_TRUE)
     assert result.code == ExitCode.OK, result.err
     assert "globals" in result.out
@@ -321,7 +321,7 @@ def test_raw_override_defaults_to_the_data_source_that_puppet_reads(synced_cli: 
 
 @pytest.mark.slow
 def test_override_in_a_hidden_data_source_is_reported_as_shadowed(synced_cli: CommandLine) -> None:
-    """U25: the override is stored, so only the report tells the user that Puppet will not see it."""
+    """The override is stored, so only the report tells the user that Puppet will not see it."""
     command = ("override", "set", "--node", 1, "--data-source", "astute")
     assert "shadowed" in synced_cli(*command, "debug=true").out
     assert synced_cli("lookup", "debug", "--node", 1).out == "false\n"
@@ -330,14 +330,14 @@ def test_override_in_a_hidden_data_source_is_reported_as_shadowed(synced_cli: Co
 
 @pytest.mark.slow
 def test_override_for_all_nodes_is_returned_by_a_lookup_on_each_node(synced_cli: CommandLine) -> None:
-    """U25: in ConfigDB a node's own value beats the environment's, which must not defeat a rule."""
+    """In ConfigDB a node's own value beats the environment's, which must not defeat a rule."""
     assert synced_cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     assert synced_cli("lookup", "nova.workers", "--node", "1,2,3").out == "8\n"
 
 
 @pytest.mark.slow
 def test_equal_documents_are_fetched_once(synced_cli: CommandLine) -> None:
-    """U26: many nodes have the same documents, so a search need not download each node's."""
+    """Many nodes have the same documents, so a search need not download each node's."""
     synced_cli.requests.clear()
     assert synced_cli("find", "uid", "--parallel", 1).code == ExitCode.OK
     endpoints = [request.path.rpartition("/")[2] for request in synced_cli.requests if "/nodes/" in request.path]

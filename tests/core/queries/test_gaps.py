@@ -1,4 +1,4 @@
-"""U24, U33: a lookup gives Hiera's result, or names what it did not evaluate."""
+"""A lookup gives Hiera's result, or names what it did not evaluate."""
 
 from __future__ import annotations
 

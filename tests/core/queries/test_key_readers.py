@@ -1,4 +1,4 @@
-"""U33: ``lookup --explain`` names the readers of a key, and merges as they do."""
+"""``lookup --explain`` names the readers of a key, and merges as they do."""
 
 from __future__ import annotations
 

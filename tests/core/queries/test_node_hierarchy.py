@@ -1,4 +1,4 @@
-"""U24: lookups and overrides follow each node's hiera.yaml."""
+"""Lookups and overrides follow each node's hiera.yaml."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U26: patterns for keys and values, and grouping nodes by value."""
+"""Patterns for keys and values, and grouping nodes by value."""
 
 from __future__ import annotations
 

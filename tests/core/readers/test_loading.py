@@ -1,4 +1,4 @@
-"""Manifests are found on a master or through a setting, and scanned again only after a change (U33)."""
+"""Manifests are found on a master or through a setting, and scanned again only after a change."""
 
 from __future__ import annotations
 

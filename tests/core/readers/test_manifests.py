@@ -1,4 +1,4 @@
-"""The scan follows each way in which a task's manifest gets a value, and names what it cannot follow (U33)."""
+"""The scan follows each way in which a task's manifest gets a value, and names what it cannot follow."""
 
 from __future__ import annotations
 

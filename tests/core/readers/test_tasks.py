@@ -1,4 +1,4 @@
-"""Which tasks run on a node, and which of them a change of ``configuration`` concerns (U33)."""
+"""Which tasks run on a node, and which of them a change of ``configuration`` concerns."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U13: check every node that a run skips because of its fingerprint against a full examination."""
+"""Check every node that a run skips because of its fingerprint against a full examination."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U10, U18, U20: a file is written only after ConfigDB has confirmed its data, and a record always describes it."""
+"""A file is written only after ConfigDB has confirmed its data, and a record always describes it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U18: a node's own values are distinguished from the overrides written to its file."""
+"""A node's own values are distinguished from the overrides written to its file."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def test_block_rewritten_by_the_node_becomes_its_own_value() -> None:
 
 
 def test_missing_leaf_that_an_override_removed_is_of_unknown_origin() -> None:
-    """U36: either Fuel has dropped it, or the file still shows the override."""
+    """Either Fuel has dropped it, or the file still shows the override."""
     record = Record("digest", ("sha256",), {"k": build_overridden_key({"a": 1, "b": 2}, {"b": 2, "q": 0})})
     source = build_source({"k": {"b": 2}}, record, is_rewritten=True)
     node_values = derive_node_values(source)

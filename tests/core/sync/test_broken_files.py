@@ -1,4 +1,4 @@
-"""U42: ``node restore`` replaces a file that cannot be parsed with the stored version, and keeps a copy."""
+"""``node restore`` replaces a file that cannot be parsed with the stored version, and keeps a copy."""
 
 from __future__ import annotations
 

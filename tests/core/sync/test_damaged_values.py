@@ -1,4 +1,4 @@
-"""U18, R8: a master without records does not pass on to a node that its values were deleted or replaced."""
+"""A master without records does not pass on to a node that its values were deleted or replaced."""
 
 from __future__ import annotations
 

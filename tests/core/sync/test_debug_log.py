@@ -1,4 +1,4 @@
-"""U36: ``--debug`` says why each file was uploaded, written or left, and whose change it was taken for."""
+"""``--debug`` says why each file was uploaded, written or left, and whose change it was taken for."""
 
 from __future__ import annotations
 

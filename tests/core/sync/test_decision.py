@@ -1,4 +1,4 @@
-"""U18, U23: the decision on one document, in a single run and over a sequence of runs."""
+"""The decision on one document, in a single run and over a sequence of runs."""
 
 from __future__ import annotations
 

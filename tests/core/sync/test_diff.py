@@ -1,4 +1,4 @@
-"""U20: changes are shown leaf by leaf, without secrets."""
+"""Changes are shown leaf by leaf, without secrets."""
 
 from __future__ import annotations
 

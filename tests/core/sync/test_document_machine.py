@@ -1,4 +1,4 @@
-"""U10, U11, U18, U23, U36: a state machine for one document of one node, using only the pure parts of a run.
+"""A state machine for one document of one node, using only the pure parts of a run.
 
 It is faster than ``test_sync_machine``, so it explores more: files are edited and dumped, records are lost, the user
 picks a side, nodes move to another environment, and runs are killed.

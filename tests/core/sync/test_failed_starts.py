@@ -1,4 +1,4 @@
-"""U14, F8: ``status`` shows why a stage failed, even if its sync never started."""
+"""``status`` shows why a stage failed, even if its sync never started."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U4, U7, U13, U14, U19, U23: bad input or a failing server gives a clear error, and the rest is still synced."""
+"""Bad input or a failing server gives a clear error, and the rest is still synced."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def test_data_source_entry_that_conflicts_only_in_another_layout_is_accepted(cli
 
 @pytest.mark.parametrize("names", [("",), (",,", " ")])
 def test_empty_node_list_does_not_select_all_nodes(cli: CommandLine, nodes_dir: Path, names: tuple[str, ...]) -> None:
-    """U22: an unset shell variable in ``--node "$NODES"`` must not sync every node."""
+    """An unset shell variable in ``--node "$NODES"`` must not sync every node."""
     node_options = [word for name in names for word in ("--node", name)]
     for command in ("plan", "sync"):
         result = cli(command, "--env", 5, "--from", nodes_dir, *node_options)
@@ -98,7 +98,7 @@ def test_report_path_that_is_a_directory_is_rejected_early(cli: CommandLine, nod
 
 @pytest.mark.slow
 def test_bookkeeping_cannot_be_edited(cli: CommandLine, nodes_dir: Path) -> None:
-    """U18: the records hold the digests that distinguish written overrides from a node's own values."""
+    """The records hold the digests that distinguish written overrides from a node's own values."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assignment = (
         "--env",
@@ -210,7 +210,7 @@ def test_broken_base_file_fails_only_its_node(cli: CommandLine, nodes_dir: Path)
 
 @pytest.mark.slow
 def test_unknown_selected_node_aborts_the_run_but_missing_base_file_does_not(cli: CommandLine, nodes_dir: Path) -> None:
-    """U22: nodes can be selected by ID or FQDN."""
+    """Nodes can be selected by ID or FQDN."""
     (nodes_dir / "node-2/etc/hiera/astute.yaml").unlink()
     code, text = sync(cli, nodes_dir, "--node", "2,node-1.example.com,9")
     assert code == ExitCode.USAGE
@@ -301,7 +301,7 @@ def test_invalid_response_fails_only_its_document(
 
 @pytest.mark.slow
 def test_unexpected_effective_data_is_never_written(cli: CommandLine, nodes_dir: Path) -> None:
-    """RUN-01, U20: an empty but successful response must not empty the file."""
+    """An empty but successful response must not empty the file."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)
     before = snapshot_contents(nodes_dir)
@@ -381,7 +381,7 @@ def test_file_with_only_overrides_is_no_first_upload(cli: CommandLine, nodes_dir
 
 @pytest.mark.slow
 def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
-    """RUN-13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
+    """A file that belongs to no data source is ignored with a note, until it is declared."""
     nodes_dir = tmp_path / "trees"
     create_node_tree(nodes_dir, "1", extra="a: 1\n")
     code, text = sync(cli, nodes_dir)
@@ -396,7 +396,7 @@ def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
 def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the_file(
     cli: CommandLine, nodes_dir: Path
 ) -> None:
-    """FILE-06: documents are independent, so one that a node lacks must not hold up the others."""
+    """Documents are independent, so one that a node lacks must not hold up the others."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "added", 1)
     create_node_tree(nodes_dir, "4", plugins__ldap="ldap: {enabled: true}\n")
@@ -410,7 +410,7 @@ def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the
 
 @pytest.mark.slow
 def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandLine, nodes_dir: Path) -> None:
-    """U6: this server can neither add definitions, nor use those of an extra component."""
+    """This server can neither add definitions, nor use those of an extra component."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     plugins = nodes_dir / "node-2/etc/hiera/plugins"
     plugins.mkdir()
@@ -436,7 +436,7 @@ def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandL
 
 @pytest.mark.slow
 def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> None:
-    """U6: with other levels, the run would write where no node reads."""
+    """With other levels, the run would write where no node reads."""
     code, _ = sync(cli, nodes_dir, "--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert code == ExitCode.OK
     cli.pop_writes()
@@ -449,7 +449,7 @@ def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> No
 
 @pytest.mark.slow
 def test_missing_levels_are_added(cli: CommandLine, nodes_dir: Path) -> None:
-    """U6: an environment that exists is used and kept, so it gets only what it lacks."""
+    """An environment that exists is used and kept, so it gets only what it lacks."""
     cli.state.mkdir(mode=0o700)
     with connect_embedded(f"sqlite:///{cli.state}/configdb.sqlite") as client:
         client.create_environment(5, [], ["cluster"])
@@ -470,7 +470,6 @@ def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path)
 
 @pytest.mark.slow
 def test_override_stays_removable_after_records_are_lost(cli: CommandLine, nodes_dir: Path) -> None:
-    """U18 on a new master."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "astute", "2", "nova.debug", True)
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -486,7 +485,7 @@ def test_override_stays_removable_after_records_are_lost(cli: CommandLine, nodes
 
 @pytest.mark.slow
 def test_new_master_separates_a_nodes_change_from_a_removed_override(cli: CommandLine, nodes_dir: Path) -> None:
-    """U18: the override is removed after the records are lost, so only the marker identifies it."""
+    """The override is removed after the records are lost, so only the marker identifies it."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -520,7 +519,7 @@ def test_override_stays_removable_after_restoring_old_records(cli: CommandLine, 
 def test_local_database_failure_stops_the_run(
     cli: CommandLine, nodes_dir: Path, table: str, expected_code: ExitCode, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """U14: the error shows no SQL or values, and no file is written without a record."""
+    """The error shows no SQL or values, and no file is written without a record."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)
     path = nodes_dir / "node-2/etc/hiera/globals.yaml"
@@ -559,7 +558,7 @@ def test_configdb_database_failure_reveals_no_value(
 
 @pytest.mark.slow
 def test_override_cannot_change_a_nodes_layout(cli: CommandLine, tmp_path: Path) -> None:
-    """U7: Fuel 10 has no astute.yaml, but a plugin may still list it as a data source."""
+    """Fuel 10 has no astute.yaml, but a plugin may still list it as a data source."""
     hiera = tmp_path / "trees/node-1/etc/hiera"
     hiera.mkdir(parents=True)
     facts = "uid: '1'\nfqdn: node-1.example.com\ndeployment_id: 5\n"
@@ -591,7 +590,7 @@ def test_override_cannot_change_a_nodes_layout(cli: CommandLine, tmp_path: Path)
     ],
 )
 def test_override_cannot_change_a_nodes_identity(cli: CommandLine, nodes_dir: Path, key: str, value: object) -> None:
-    """U18: the next run would reject a node with a changed identity, so it could never remove the override."""
+    """The next run would reject a node with a changed identity, so it could never remove the override."""
     levels = ("--levels", "role=%{role},nodes=%{uid}")
     assert sync(cli, nodes_dir, *levels).code == ExitCode.OK
     before = snapshot_contents(nodes_dir)
@@ -610,7 +609,7 @@ def test_override_cannot_change_a_nodes_identity(cli: CommandLine, nodes_dir: Pa
 
 @pytest.mark.slow
 def test_run_after_an_override_was_removed_from_the_file_sends_nothing(cli: CommandLine, tmp_path: Path) -> None:
-    """U13: not even records are sent."""
+    """Not even records are sent."""
     nodes_dir = tmp_path / "trees"
     path = create_node_tree(nodes_dir, "1", globals="since: 2016-03-01\nkeep: 1\n") / "globals.yaml"
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -629,7 +628,7 @@ def test_run_after_an_override_was_removed_from_the_file_sends_nothing(cli: Comm
 def test_override_stays_removable_with_two_copies_of_the_files(
     cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
-    """U18: the last run removed the override from the other copy, but this one still has it."""
+    """The last run removed the override from the other copy, but this one still has it."""
     other_nodes_dir = shutil.copytree(nodes_dir, tmp_path / "other", symlinks=True)
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)

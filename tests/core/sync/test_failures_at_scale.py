@@ -1,4 +1,4 @@
-"""U13: what a run keeps of a failed node is small, however large the node's files and its faults are."""
+"""What a run keeps of a failed node is small, however large the node's files and its faults are."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U13: unchanged nodes are recognized by their digests, and every change is noticed."""
+"""Unchanged nodes are recognized by their digests, and every change is noticed."""
 
 from __future__ import annotations
 

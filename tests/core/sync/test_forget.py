@@ -1,4 +1,4 @@
-"""``node forget`` shows the data of removed nodes, and deletes it on request (U18)."""
+"""``node forget`` shows the data of removed nodes, and deletes it on request."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Pa
 @pytest.mark.slow
 @pytest.mark.parametrize("content", ["another environment", "nothing"])
 def test_wrong_directory_proves_no_node_gone(cli: CommandLine, nodes_dir: Path, tmp_path: Path, content: str) -> None:
-    """R8: forgetting is irreversible, so finding no node is no evidence that one was removed."""
+    """Forgetting is irreversible, so finding no node is no evidence that one was removed."""
     sync(cli, nodes_dir)
     if content == "nothing":
         (tmp_path / "other/node-9").mkdir(parents=True)
@@ -127,7 +127,7 @@ def test_node_with_overrides_is_forgotten_only_with_remove_overrides(cli: Comman
 
 @pytest.mark.slow
 def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
-    """U18: an override that was in the file when the node left does not become the node's own value."""
+    """An override that was in the file when the node left does not become the node's own value."""
     sync(cli, nodes_dir)
     original_content = (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes()
     override_use_syslog(cli, "3")

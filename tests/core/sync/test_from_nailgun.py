@@ -1,4 +1,4 @@
-"""Syncs from Nailgun's deployment data (U21), and later syncs from the nodes' files (U18)."""
+"""Syncs from Nailgun's deployment data, and later syncs from the nodes' files."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ class TestFuel9:
     def test_nodes_with_missing_or_contradictory_data_do_not_stop_the_others(
         self, cli: CommandLine, mitaka: Nailgun
     ) -> None:
-        """U4: a node without data or with a doubtful identity must not affect the others."""
+        """A node without data or with a doubtful identity must not affect the others."""
         mitaka.deployment = [item for item in mitaka.deployment if item["uid"] != "46"]
         mitaka.get_deployment_data("47")["fqdn"] = "another.example.com"
         result = cli("sync", "--env", 16, "--from", "nailgun", "--nailgun", mitaka.url)
@@ -95,7 +95,7 @@ class TestFuel9:
     def test_files_take_precedence_over_an_earlier_upload(
         self, cli: CommandLine, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
-        """U18: where the files differ from Nailgun's data, they win without ambiguity."""
+        """Where the files differ from Nailgun's data, they win without ambiguity."""
         mitaka.get_deployment_data("46")["debug"] = "nailgun's"
         mitaka.get_deployment_data("46")["only_nailgun"] = {"a": 1}
         run_from_nailgun(cli, mitaka)
@@ -116,7 +116,7 @@ class TestFuel9:
     def test_rule_applies_to_nailguns_data_and_later_to_the_node_files(
         self, cli: CommandLine, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
-        """U21, U32: before the nodes exist, a rule must already follow Fuel's changes to the rest of its block."""
+        """Before the nodes exist, a rule must already follow Fuel's changes to the rest of its block."""
         run_from_nailgun(cli, mitaka, "--node", "46")
         assert cli("override", "set", "syslog.syslog_port=1514", "--env", 16, "--all").code == ExitCode.OK
         mitaka.get_deployment_data("46")["syslog"]["syslog_server"] = "logs.example.com"
@@ -144,7 +144,7 @@ class TestFuel9:
     def test_upload_between_two_syncs_keeps_overrides_removable(
         self, cli: CommandLine, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
-        """U18: the override in the file does not become the node's value, and its removal restores the bytes."""
+        """The override in the file does not become the node's value, and its removal restores the bytes."""
         nodes_dir = environment(16)
         assert cli("sync", "--env", 16, "--from", nodes_dir).code == ExitCode.OK
         before = snapshot_contents(nodes_dir)
@@ -168,7 +168,7 @@ class TestFuel9:
     def test_overrides_stay_removable_on_a_new_master(
         self, cli: CommandLine, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
-        """U18: the records are lost between the runs."""
+        """The records are lost between the runs."""
         run_from_nailgun(cli, mitaka)
         delete_local_records(cli)
         nodes_dir = environment(16)

@@ -1,4 +1,4 @@
-"""U44, F8: the stages and the everyday commands work on generated clouds whose nodes all differ.
+"""The stages and the everyday commands work on generated clouds whose nodes all differ.
 
 Nothing may crash, and every stage must pass. Real Hiera must return each overridden value unless there was a warning.
 Clearing the overrides must restore every byte. A seed determines the cloud and its whole history.

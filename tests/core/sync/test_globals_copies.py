@@ -1,4 +1,4 @@
-"""U18, U32: an override that Fuel's ``globals`` task copied to a new node does not become a base value."""
+"""An override that Fuel's ``globals`` task copied to a new node does not become a base value."""
 
 from __future__ import annotations
 

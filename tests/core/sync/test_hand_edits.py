@@ -1,4 +1,4 @@
-"""U36: a restore undoes edits, but never what Fuel wrote, and never brings back a secret that Fuel may have retired."""
+"""A restore undoes edits, but never what Fuel wrote, and never brings back a secret that Fuel may have retired."""
 
 from __future__ import annotations
 

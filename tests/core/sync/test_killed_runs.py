@@ -1,4 +1,4 @@
-"""U14, U18, F5, FILE-01: after a real process is killed at any point, the next run converges without redoing work."""
+"""After a real process is killed at any point, the next run converges without redoing work."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def skip_sleeps(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 
 
 def test_killed_first_sync_is_resumed(cli: CommandLine, tmp_path: Path) -> None:
-    """F5: of 40 documents, 25 are uploaded before the kill. The next run sends only the rest."""
+    """Of 40 documents, 25 are uploaded before the kill. The next run sends only the rest."""
     nodes_dir = create_node_trees(tmp_path / "trees", *map(str, range(1, 21)))
     before = snapshot_contents(nodes_dir)
     run_until_killed(cli, nodes_dir, "after-upload:25", "--parallel", 4)
@@ -192,7 +192,7 @@ def test_masters_that_share_the_database_wait_for_each_other(
 @pytest.mark.slow
 @pytest.mark.parametrize("stage", [(), ("--stage", "main")])
 def test_hung_run_ends_in_time_with_a_report(cli: CommandLine, tmp_path: Path, stage: tuple[str, ...]) -> None:
-    """F5: ConfigDB accepts connections but never responds."""
+    """ConfigDB accepts connections but never responds."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     token, report = tmp_path / "token", tmp_path / "report.json"
     token.touch(mode=0o600)

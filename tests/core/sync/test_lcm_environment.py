@@ -1,4 +1,4 @@
-"""U31: an environment that fuel-plugin-lcm filled is refused, and the steps of the guide work."""
+"""An environment that fuel-plugin-lcm filled is refused, and the steps of the guide work."""
 
 from __future__ import annotations
 

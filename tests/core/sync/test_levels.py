@@ -1,4 +1,4 @@
-"""U6, U16: every command finds the same level for a node, even if the level values are not node IDs."""
+"""Every command finds the same level for a node, even if the level values are not node IDs."""
 
 from __future__ import annotations
 
@@ -135,7 +135,7 @@ def test_raw_level_value_is_accepted(scenario: Scenario) -> None:
 
 @pytest.mark.slow
 def test_override_for_an_unknown_node_is_rejected(scenario: Scenario) -> None:
-    """U16: an override there would silently have no effect."""
+    """An override there would silently have no effect."""
     name = "node-99.example.com" if "uid" in scenario.levels else "99"
     assert repr(name) in scenario.override_use_syslog(name, code=ExitCode.USAGE).err
 

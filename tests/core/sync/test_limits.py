@@ -1,4 +1,4 @@
-"""F5, U14: a run starts no step that it may not finish in time, and stops when the server is unavailable."""
+"""A run starts no step that it may not finish in time, and stops when the server is unavailable."""
 
 from __future__ import annotations
 

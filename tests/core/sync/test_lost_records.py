@@ -1,4 +1,4 @@
-"""R8, U18: whatever happens to the records, an override is never uploaded, and the node's own value is never lost."""
+"""Whatever happens to the records, an override is never uploaded, and the node's own value is never lost."""
 
 from __future__ import annotations
 

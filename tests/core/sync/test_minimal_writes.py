@@ -1,4 +1,4 @@
-"""U45: a sync changes only the lines of overridden values, so that other tools can edit the file as text."""
+"""A sync changes only the lines of overridden values, so that other tools can edit the file as text."""
 
 from __future__ import annotations
 

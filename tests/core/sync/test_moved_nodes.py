@@ -1,4 +1,4 @@
-"""U18: overrides in the files of a node that moves to another environment do not become its own values."""
+"""Overrides in the files of a node that moves to another environment do not become its own values."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U4, U14: with Nailgun configured, its node list verifies, selects and skips nodes."""
+"""With Nailgun configured, its node list verifies, selects and skips nodes."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_environment_unknown_to_nailgun_is_rejected(cli: CommandLine, nailgun: N
 def test_node_status_decides_whether_a_failure_is_fatal(
     cli: CommandLine, nailgun: Nailgun, nodes_dir: Path, status: str, code: ExitCode
 ) -> None:
-    """U14: the failure of a ready node is only a warning."""
+    """The failure of a ready node is only a warning."""
     nailgun.get_node("2")["status"] = status
     (nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").write_text("a: [")
     result = cli("sync", "--env", 5, "--from", nodes_dir, "--nailgun", nailgun.url, "--stage", "main")

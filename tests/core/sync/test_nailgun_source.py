@@ -1,4 +1,4 @@
-"""U21: Nailgun's data is split as Fuel's files are, and its upload leaves the overrides in those files removable."""
+"""Nailgun's data is split as Fuel's files are, and its upload leaves the overrides in those files removable."""
 
 from __future__ import annotations
 

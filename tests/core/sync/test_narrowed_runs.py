@@ -1,4 +1,4 @@
-"""U4, R8: a run that looks at only some nodes refuses whatever a full run refuses."""
+"""A run that looks at only some nodes refuses whatever a full run refuses."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def test_nailgun_can_give_a_level_to_another_node(cloud: Cloud) -> None:
 def test_false_fqdn_stops_a_stage_if_it_is_a_level_or_nailgun_denies_it(
     tmp_path: Path, cli: CommandLine, fact: str, has_nailgun: bool, code: int
 ) -> None:
-    """F8: otherwise the node keeps its own documents, and nothing shows which of the two nodes is right."""
+    """Otherwise the node keeps its own documents, and nothing shows which of the two nodes is right."""
     settings = {**DEFAULT_SETTINGS, "levels": f"nodes=%{{{fact}}}", "failure_policy": "deploying,ready"}
     with (
         closing(Cloud(tmp_path / "trees", cli, settings)) as cloud,

@@ -1,4 +1,4 @@
-"""F5, F8, U4, U18: what a run refuses to upload or to write."""
+"""What a run refuses to upload or to write."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U36: each row of the decision table in the docstring of ``find_origin`` is what the function does."""
+"""Each row of the decision table in the docstring of ``find_origin`` is what the function does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U14, F6: nodes outside a deployment never fail it, and nodes inside it must have their files."""
+"""Nodes outside a deployment never fail it, and nodes inside it must have their files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F8: which values in a plugin's file are copies of an override, and when they follow it."""
+"""Which values in a plugin's file are copies of an override, and when they follow it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U7, U9, U10, U16, U18: syncing each real environment in the data directory, which may be a user's own."""
+"""Syncing each real environment in the data directory, which may be a user's own."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
     [pytest.param(number, marks=pytest.mark.long if number in LARGE_RECORDINGS else ()) for number in ENVIRONMENTS],
 )
 def test_override_changes_only_its_key_and_is_reversible(environment_id: int, cli: CommandLine, tmp_path: Path) -> None:
-    """U13: no values are uploaded again. RUN-08: nothing outside the overridden key changes."""
+    """No values are uploaded again. Nothing outside the overridden key changes."""
     root = fixtures.copy_any_environment(environment_id, tmp_path / "nodes")
     first_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
     data_sources = get_data_sources_by_file(first_sync.json)

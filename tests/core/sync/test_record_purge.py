@@ -1,4 +1,4 @@
-"""T5: a purge erases the secrets in the records, and keeps what it takes to undo the overrides."""
+"""A purge erases the secrets in the records, and keeps what it takes to undo the overrides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U6: missing parts of an environment are created, existing ones are kept, and failures are reported."""
+"""Missing parts of an environment are created, existing ones are kept, and failures are reported."""
 
 from __future__ import annotations
 

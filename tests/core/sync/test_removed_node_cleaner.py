@@ -1,4 +1,4 @@
-"""U18: only a node that is known to be gone is forgotten, and what its files may still need is kept."""
+"""Only a node that is known to be gone is forgotten, and what its files may still need is kept."""
 
 from __future__ import annotations
 

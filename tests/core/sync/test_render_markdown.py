@@ -1,4 +1,4 @@
-"""U20: Markdown is safe to paste into a ticket, whatever the keys, values and names contain."""
+"""Markdown is safe to paste into a ticket, whatever the keys, values and names contain."""
 
 from __future__ import annotations
 

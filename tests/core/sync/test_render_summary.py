@@ -1,4 +1,4 @@
-"""U20: what many nodes have in common is shown once."""
+"""What many nodes have in common is shown once."""
 
 from __future__ import annotations
 

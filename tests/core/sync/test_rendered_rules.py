@@ -1,4 +1,4 @@
-"""U32: the run that sees Fuel change a value notes in the ledger what the overrides have made stale."""
+"""The run that sees Fuel change a value notes in the ledger what the overrides have made stale."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U9, U13, U18: how many requests a run sends, and that the ones it saves hide no change."""
+"""How many requests a run sends, and that the ones it saves hide no change."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U2, U14, U20: when a run stops or refuses to start, and what it leaves in the history."""
+"""When a run stops or refuses to start, and what it leaves in the history."""
 
 from __future__ import annotations
 

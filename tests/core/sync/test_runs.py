@@ -1,4 +1,4 @@
-"""U14, U17, U20, F5: plans, approvals, idle runs, time limits, stages and the run history on the command line."""
+"""Plans, approvals, idle runs, time limits, stages and the run history on the command line."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class TestPlan:
     def test_sync_with_a_digest_applies_only_the_matching_plan(
         self, cli: CommandLine, sync: Sync, nodes_dir: Path
     ) -> None:
-        """RUN-07: a change between plan and sync stops the sync before anything is written."""
+        """A change between plan and sync stops the sync before anything is written."""
         old_plan = sync("--format", "json", command="plan").json
         path = nodes_dir / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text() + "new: 1\n")
@@ -83,7 +83,7 @@ class TestPlan:
 
     @pytest.mark.slow
     def test_concurrent_change_stops_a_sync_with_a_digest(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
-        """RUN-07: the override changes after the digest is compared, but before its node is processed."""
+        """The override changes after the digest is compared, but before its node is processed."""
         assert sync().code == ExitCode.OK
         set_override(cli, "globals", "2", "use_syslog", False)
         digest = sync("--format", "json", command="plan").json["digest"]
@@ -321,7 +321,7 @@ class TestTimeLimit:
 class TestStages:
     @pytest.mark.slow
     def test_pre_stage_ignores_missing_files(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
-        """U2: the deployment may still create the missing files."""
+        """The deployment may still create the missing files."""
         assert sync().code == ExitCode.OK
         path = nodes_dir / "node-2/etc/hiera/globals.yaml"
         original_text = path.read_text()

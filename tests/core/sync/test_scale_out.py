@@ -1,4 +1,4 @@
-"""U13: a block that all nodes share is parsed, hashed, serialized and stored once, however many nodes have it.
+"""A block that all nodes share is parsed, hashed, serialized and stored once, however many nodes have it.
 
 The work is counted in the functions that every parser and serializer ends up in, so a new caller is counted too.
 """

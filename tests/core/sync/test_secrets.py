@@ -1,4 +1,4 @@
-"""U20, YAML-20: secrets appear in no output, report, log or argument list, and only in the rows that store values."""
+"""Secrets appear in no output, report, log or argument list, and only in the rows that store values."""
 
 from __future__ import annotations
 

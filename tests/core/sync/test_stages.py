@@ -1,4 +1,4 @@
-"""U2, U14: which failures stop a deployment, and what its log says."""
+"""Which failures stop a deployment, and what its log says."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_failure_is_fatal_on_a_deploying_node_and_a_warning_on_a_ready_node() ->
     failed_result = StageResult(ExitCode.PARTIAL)
     assert decide_for_failed_node("ready", DEFAULT_POLICY) == WARNING_RESULT
     assert decide_for_failed_node("deploying", DEFAULT_POLICY) == failed_result
-    assert decide_for_failed_node("error", DEFAULT_POLICY) == WARNING_RESULT  # Not part of this deployment (F6).
+    assert decide_for_failed_node("error", DEFAULT_POLICY) == WARNING_RESULT  # Not part of this deployment.
     assert decide_for_failed_node("ready", frozenset({FailureKind.READY})) == failed_result
     assert decide_for_failed_node("deploying", frozenset({FailureKind.READY})) == WARNING_RESULT
 
@@ -156,7 +156,7 @@ def test_log_names_the_approve_command_for_withheld_changes() -> None:
 
 
 def test_reference_says_what_each_kind_of_error_does_to_a_stage() -> None:
-    """F8: a new kind of error needs a decision, and a row in the table."""
+    """A new kind of error needs a decision, and a row in the table."""
     reference = (Path(__file__).parents[3] / "docs/reference/plugin.md").read_text()
     kinds = {*errors.ConfigDBSyncError.__subclasses__(), *errors.DecisionRequiredError.__subclasses__()} - {
         errors.DecisionRequiredError

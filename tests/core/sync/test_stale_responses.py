@@ -1,4 +1,4 @@
-"""R8, U18: a stale or wrong response never removes anything, and never turns an override into a node's value."""
+"""A stale or wrong response never removes anything, and never turns an override into a node's value."""
 
 from __future__ import annotations
 

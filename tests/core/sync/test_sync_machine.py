@@ -1,4 +1,4 @@
-"""U10, U11, U18, U23, U36 as a state machine: after a complete run, no override is stuck, duplicated or lost.
+"""Syncs as a state machine: after a complete run, no override is stuck, duplicated or lost.
 
 The model is the text that each node last wrote to each file (``NodeText``). Every number in these texts is unique.
 Overrides are read from ConfigDB itself.

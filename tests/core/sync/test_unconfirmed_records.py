@@ -1,4 +1,4 @@
-"""U18, F8: a run that is killed while it writes a file leaves no key in doubt."""
+"""A run that is killed while it writes a file leaves no key in doubt."""
 
 from __future__ import annotations
 

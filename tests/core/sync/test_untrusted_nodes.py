@@ -1,4 +1,4 @@
-"""U4, U32: whoever controls a node's files gains no overrides, and cannot hang the master or drive its terminal."""
+"""Whoever controls a node's files gains no overrides, and cannot hang the master or drive its terminal."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Connections to misbehaving brokers, on real sockets (BUS-01, BUS-02, BUS-03, BUS-16, BUS-17, U12)."""
+"""Connections to misbehaving brokers, on real sockets."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The broker health check, which sends a message to itself through both exchanges (U8)."""
+"""The broker health check, which sends a message to itself through both exchanges."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parsing ``client.cfg`` the way MCollective does, and routing messages on RabbitMQ (U12)."""
+"""Parsing ``client.cfg`` the way MCollective does, and routing messages on RabbitMQ."""
 
 from __future__ import annotations
 
@@ -154,7 +154,7 @@ def test_each_pool_host_has_its_own_tls_settings(tmp_path: Path) -> None:
         BrokerTLS(ca=("/ca/one", "/ca/two"), ciphers="HIGH"),
         BrokerTLS(verify=False),
     ]
-    # Without verification anyone could pose as the broker, so the user must be told (U12).
+    # Without verification anyone could pose as the broker, so the user must be told.
     assert len(settings.warnings) == 1
     assert "mq3:61614: TLS without verification" in settings.warnings[0]
 

@@ -1,7 +1,4 @@
-"""RPC calls to misbehaving nodes and brokers, on real sockets.
-
-Requirements: BUS-04, BUS-08, BUS-10, BUS-11, BUS-13, BUS-15, BUS-18, U8, U14.
-"""
+"""RPC calls to misbehaving nodes and brokers, on real sockets."""
 
 from __future__ import annotations
 
@@ -217,7 +214,7 @@ def test_b04_only_reconnects_without_progress_count_toward_the_limit() -> None:
 
 
 def test_b04_login_is_retried_while_the_broker_restarts() -> None:
-    """This applies only to a reconnect. On the first connection, a rejected login is final (BUS-03)."""
+    """This applies only to a reconnect. On the first connection, a rejected login is final."""
 
     def drop_connection(peer: Peer) -> None:
         peer.accept_login()
@@ -316,7 +313,7 @@ def test_b10_unreadable_message_fails_only_its_node() -> None:
     "body",
     [
         b"\x04\x08{",
-        b"\x04\x08{\x08:\x0fstatuscodei\x00:\x0estatusmsg0:\x09data}\x00i\x0a",  # a hash with a default (BUS-15)
+        b"\x04\x08{\x08:\x0fstatuscodei\x00:\x0estatusmsg0:\x09data}\x00i\x0a",  # a hash with a default
         b"\x04\x08" + b"[\x06" * 10000 + b"0",  # nested deeply enough to exhaust the stack
         b"\x04\x08o:\x08Foo\x00",  # an object of an arbitrary class
         b'\x04\x08"\x04\xff\xff\xff\x7f',  # a string that claims to have 2 GB
@@ -324,7 +321,7 @@ def test_b10_unreadable_message_fails_only_its_node() -> None:
     ],
 )
 def test_b15_unreadable_body_fails_its_node_immediately(body: bytes) -> None:
-    """BUS-10: the signature is valid, so the reply is genuine and there is no point in waiting for another."""
+    """The signature is valid, so the reply is genuine and there is no point in waiting for another."""
 
     def reply_with_body(peer: Peer) -> None:
         peer.accept_login()

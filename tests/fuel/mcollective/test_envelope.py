@@ -1,4 +1,4 @@
-"""Our messages compared with those that Ruby serialized, and the handling of forged ones (U8)."""
+"""Our messages compared with those that Ruby serialized, and the handling of forged ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Splitting a STOMP byte stream into frames, regardless of how it is chunked (STOMP 1.2, BUS-01)."""
+"""Splitting a STOMP byte stream into frames, regardless of how it is chunked (STOMP 1.2)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Marshal codec compared with Ruby in both directions, and with malicious input (BUS-15)."""
+"""The Marshal codec compared with Ruby in both directions, and with malicious input."""
 
 from __future__ import annotations
 
@@ -91,11 +91,11 @@ def test_truncated_and_trailing_data_are_rejected(raw: bytes) -> None:
 
 
 MALICIOUS_DUMPS = {
-    "BUS-15: a Hash with a default": b"\x04\x08}\x06:\x06ai\x06i\x0a",
-    "BUS-15: an object": b"\x04\x08o:\x08Foo\x00",
-    "BUS-15: a Time": b"\x04\x08Iu:\x09Time\x0d" + b"\0" * 8,
-    "BUS-15: nested 10,000 deep": b"\x04\x08" + b"[\x06" * 10000 + b"0",
-    "BUS-15: a 2 GB length": b'\x04\x08"\x04\xff\xff\xff\x7f',
+    "a Hash with a default": b"\x04\x08}\x06:\x06ai\x06i\x0a",
+    "an object": b"\x04\x08o:\x08Foo\x00",
+    "a Time": b"\x04\x08Iu:\x09Time\x0d" + b"\0" * 8,
+    "nested 10,000 deep": b"\x04\x08" + b"[\x06" * 10000 + b"0",
+    "a 2 GB length": b'\x04\x08"\x04\xff\xff\xff\x7f',
     "a 2 GB array": b"\x04\x08[\x04\xff\xff\xff\x7f",
     "a 2 GB hash": b"\x04\x08{\x04\xff\xff\xff\x7f",
     "a 2 GB integer": b"\x04\x08l+\x04\xff\xff\xff\x7f",
@@ -131,7 +131,7 @@ MALICIOUS_DUMPS = {
 
 @pytest.mark.parametrize("name", MALICIOUS_DUMPS)
 def test_malicious_data_is_rejected_in_bounded_memory(name: str) -> None:
-    """BUS-15: any node can send a reply, so decoding must not exhaust the master's memory or create objects."""
+    """Any node can send a reply, so decoding must not exhaust the master's memory or create objects."""
     tracemalloc.start()
     try:
         with pytest.raises(MarshalError) as error:

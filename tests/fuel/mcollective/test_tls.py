@@ -1,4 +1,4 @@
-"""TLS connections to the broker on real sockets: verification and timeouts (U12, BUS-02)."""
+"""TLS connections to the broker on real sockets: verification and timeouts."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def run_tls_server(
 
 
 def test_tls_handshake_times_out(authority: Authority) -> None:
-    """BUS-02: a broker that accepts the connection and stays silent must not hang the run."""
+    """A broker that accepts the connection and stays silent must not hang the run."""
 
     def stay_silent(peer: Peer) -> None:
         while peer.sock.recv(1 << 16):

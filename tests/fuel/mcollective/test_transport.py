@@ -1,4 +1,4 @@
-"""Fuzzing the transport with arbitrary data from the socket (BUS-01, BUS-02)."""
+"""Fuzzing the transport with arbitrary data from the socket."""
 
 from __future__ import annotations
 

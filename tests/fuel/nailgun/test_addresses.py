@@ -1,4 +1,4 @@
-"""Which Nailgun redirects are followed (U12)."""
+"""Which Nailgun redirects are followed."""
 
 from __future__ import annotations
 

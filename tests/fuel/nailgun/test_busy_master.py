@@ -1,4 +1,4 @@
-"""U34, YAML-20: what a stage must learn from Nailgun does not depend on a further login, which may time out."""
+"""What a stage must learn from Nailgun does not depend on a further login, which may time out."""
 
 from __future__ import annotations
 

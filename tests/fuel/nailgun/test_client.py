@@ -1,4 +1,4 @@
-"""The Nailgun client with recorded and malformed responses, and how it handles the token (U4, U12, U14, U21)."""
+"""The Nailgun client with recorded and malformed responses, and how it handles the token."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ ClientFactory = Callable[..., NailgunClient]
 
 
 def test_recorded_responses_are_parsed(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U4, U21: the nodes' identities and deployment data must be read from what real releases send."""
+    """The nodes' identities and deployment data must be read from what real releases send."""
     client = create_client(nailgun.url)
     assert client.get_version().release == nailgun.version["release"]
     assert client.get_cluster(nailgun.env).name == nailgun.cluster["name"]
@@ -45,7 +45,7 @@ def test_recorded_responses_are_parsed(nailgun: Nailgun, create_client: ClientFa
 
 
 def test_deployment_data_defaults_to_the_computed_values(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U21: split data is merged, and custom data is not requested unless the environment is customized."""
+    """Split data is merged, and custom data is not requested unless the environment is customized."""
     node_ids = [str(node["id"]) for node in nailgun.nodes]
     data = create_client(nailgun.url).get_deployment_data(nailgun.env, node_ids)
     assert data == {node_id: nailgun.get_deployment_data(node_id) for node_id in node_ids}
@@ -55,7 +55,7 @@ def test_deployment_data_defaults_to_the_computed_values(nailgun: Nailgun, creat
 
 
 def test_custom_deployment_data_overrides_the_defaults(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U21: a node's values are replaced, and common values are merged."""
+    """A node's values are replaced, and common values are merged."""
     custom_id, default_id = (str(node["id"]) for node in nailgun.nodes[:2])
     nailgun.cluster["is_customized"] = True
     nailgun.custom_data.append({"uid": custom_id, "fqdn": "changed.example.com", "only": {"a": 1}})
@@ -77,7 +77,7 @@ def test_custom_deployment_data_overrides_the_defaults(nailgun: Nailgun, create_
 
 
 def test_plugin_settings_come_from_the_chosen_version(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U3: Nailgun lists the settings of every installed version, but only the chosen one applies."""
+    """Nailgun lists the settings of every installed version, but only the chosen one applies."""
     settings = create_client(nailgun.url).get_plugin_settings(nailgun.env, "configdb-sync")
     assert settings is not None
     assert settings.enabled
@@ -91,7 +91,7 @@ def test_plugin_settings_come_from_the_chosen_version(nailgun: Nailgun, create_c
 def test_missing_environment_is_distinguished_from_an_empty_one(
     small_nailgun: Nailgun, create_client: ClientFactory
 ) -> None:
-    """U4: an unknown cluster_id gives an empty list of nodes."""
+    """An unknown cluster_id gives an empty list of nodes."""
     with pytest.raises(EnvironmentMismatchError, match="has no environment 6"):
         create_client(small_nailgun.url).list_nodes(6)
     with pytest.raises(EnvironmentMismatchError):
@@ -106,14 +106,14 @@ def test_missing_environment_is_distinguished_from_an_empty_one(
 
 
 def test_missing_node_list_is_not_an_empty_one(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """R8: an empty list would allow forgetting every node."""
+    """An empty list would allow forgetting every node."""
     small_nailgun.handlers["/nodes"] = _respond_with("<h1>no</h1>", 404, "text/html")
     with pytest.raises(NailgunResponseError):
         create_client(small_nailgun.url).list_nodes(5)
 
 
 def test_rejected_token_is_renewed(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U12: the first request has no token and detects whether one is required."""
+    """The first request has no token and detects whether one is required."""
     small_nailgun.token = "second"
     tokens = iter(["first", "second"])
     source = RenewableToken(lambda: next(tokens))
@@ -132,7 +132,7 @@ def test_no_token_is_sent_if_authentication_is_disabled(small_nailgun: Nailgun, 
 
 
 def test_missing_credentials_error_names_the_settings(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U3: every release requires authentication even for the version."""
+    """Every release requires authentication even for the version."""
     with pytest.raises(AccessError, match=r"requires authentication.*plugin's settings.*OS_USERNAME") as caught:
         create_client(nailgun.url, None).get_version()
     assert get_exit_code(caught.value) is ExitCode.ACCESS
@@ -291,7 +291,7 @@ def test_optional_node_fields_are_parsed_leniently(fqdn: object) -> None:
 def test_deployment_data_with_invalid_uids_is_rejected(
     small_nailgun: Nailgun, create_client: ClientFactory, body: Any
 ) -> None:
-    """U21: a response of another shape must not be uploaded as a node's values."""
+    """A response of another shape must not be uploaded as a node's values."""
     small_nailgun.handlers[f"/clusters/{small_nailgun.env}/orchestrator/deployment/defaults"] = _respond_with(
         json.dumps(body)
     )
@@ -338,7 +338,7 @@ def test_endless_response_times_out(small_nailgun: Nailgun, create_client: Clien
 
 
 class TestRedirects:
-    """U12: only a redirect from HTTP to HTTPS on the same host is followed."""
+    """Only a redirect from HTTP to HTTPS on the same host is followed."""
 
     def test_redirect_to_another_host_is_rejected(self, small_nailgun: Nailgun, create_client: ClientFactory) -> None:
         small_nailgun.token = "CANARY"

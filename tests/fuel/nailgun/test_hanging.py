@@ -1,4 +1,4 @@
-"""F8: a Nailgun that hangs costs a stage one timeout, however many clients the stage creates."""
+"""A Nailgun that hangs costs a stage one timeout, however many clients the stage creates."""
 
 from __future__ import annotations
 

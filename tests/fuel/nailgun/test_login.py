@@ -1,4 +1,4 @@
-"""Logging in to Nailgun through Keystone (U3, U5, U12)."""
+"""Logging in to Nailgun through Keystone."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_unavailable_keystone_is_reported_as_a_keystone_error(mock_http: respons
 def test_keystone_on_nailguns_host_uses_the_same_ca_file(
     mock_http: responses.RequestsMock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """U12: the login sends the password, so the settings for verifying TLS must reach it too."""
+    """The login sends the password, so the settings for verifying TLS must reach it too."""
     ca_file = tmp_path / "ca.pem"
     ca_file.touch()
     trust_settings: list[dict[str, object]] = []
@@ -111,7 +111,7 @@ KEYSTONE_PATHS = ("/keystone", "/keystone/", "/keystone/v3", "/keystone/v3/", "/
 
 @pytest.mark.parametrize("path", [*KEYSTONE_PATHS, None])
 def test_configured_auth_url_is_used_instead_of_the_advertised_one(nailgun: Nailgun, path: str | None) -> None:
-    """U5: v3 and v2.0 on all releases. The default is the Keystone behind Nailgun's web server."""
+    """V3 and v2.0 on all releases. The default is the Keystone behind Nailgun's web server."""
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}{path}"}
     if path is None:
         del environ["OS_AUTH_URL"]

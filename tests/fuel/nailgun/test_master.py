@@ -1,4 +1,4 @@
-"""The commands that use Nailgun, set up as on a real master (U3, U4, U5, U12, U21).
+"""The commands that use Nailgun, set up as on a real master.
 
 A real Keystone and the fake Nailgun run behind a real nginx that redirects HTTP to HTTPS.
 """
@@ -84,7 +84,7 @@ def test_doctor_reports_nailgun_and_keystone(cli: CommandLine, master: Master) -
 def test_deployment_stages_check_nodes_and_create_the_link(
     cli: CommandLine, master: Master, environment: Callable[[int], Path]
 ) -> None:
-    """U4: a node that Nailgun knows by another name has a doubtful identity, and must fail alone."""
+    """A node that Nailgun knows by another name has a doubtful identity, and must fail alone."""
     nailgun = master.nailgun
     unknown_node = nailgun.nodes[0]
     unknown_node["fqdn"] = "stranger.example.com"
@@ -105,7 +105,7 @@ def test_deployment_stages_check_nodes_and_create_the_link(
 
 @pytest.mark.sample("newton")
 def test_sync_from_nailgun_uploads_the_deployment_data_once(cli: CommandLine, master: Master) -> None:
-    """U21: with the deployment data of real environments."""
+    """With the deployment data of real environments."""
     arguments = (*master.build_options("--from", "nailgun"), "--format", "json")
     plan = cli("plan", *arguments)
     assert plan.code == ExitCode.OK, plan.out
@@ -131,7 +131,7 @@ def test_sync_from_nailgun_uploads_the_deployment_data_once(cli: CommandLine, ma
 
 
 def test_current_ui_settings_are_fetched_from_nailgun(cli: CommandLine, master: Master, tmp_path: Path) -> None:
-    """U3: the file on the master has the UI's settings only as of the last deployment."""
+    """The file on the master has the UI's settings only as of the last deployment."""
     file = tmp_path / f"master/etc/fuel/cluster/{master.nailgun.env}/astute.yaml"
     file.parent.mkdir(parents=True)
     file.write_text("configdb-sync: {configdb: embedded, tenant: deployed, metadata: {enabled: true}}\n")
@@ -156,7 +156,7 @@ def test_node_forget_uses_nailguns_node_list(
 
 
 def test_keystones_advertised_url_is_ignored(cli: CommandLine, master: Master, monkeypatch: pytest.MonkeyPatch) -> None:
-    """U12: the Keystone behind nginx advertises http://10.20.0.2:5000, which must not be contacted."""
+    """The Keystone behind nginx advertises http://10.20.0.2:5000, which must not be contacted."""
     for path in ("/keystone", "/keystone/v3"):
         monkeypatch.setenv("OS_AUTH_URL", master.https_url + path)
         assert cli("doctor", *master.build_options()).code == ExitCode.OK
@@ -165,7 +165,7 @@ def test_keystones_advertised_url_is_ignored(cli: CommandLine, master: Master, m
 
 
 def test_master_certificate_also_verifies_keystone(needs_nginx: None, keystone: peer.Keystone, tmp_path: Path) -> None:
-    """U12: the certificate is trusted regardless of the host name."""
+    """The certificate is trusted regardless of the host name."""
     reason = proxies.get_skip_reason("nginx")
     if reason:
         pytest.skip(reason)

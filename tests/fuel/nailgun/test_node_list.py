@@ -1,4 +1,4 @@
-"""Matching nodes against Nailgun's node list, and deciding which ones to skip (U4, U14)."""
+"""Matching nodes against Nailgun's node list, and deciding which ones to skip."""
 
 from __future__ import annotations
 

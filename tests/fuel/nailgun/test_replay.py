@@ -1,4 +1,4 @@
-"""Transactions recorded from real Nailgun servers, replayed against both the client and the fake Nailgun (U34)."""
+"""Transactions recorded from real Nailgun servers, replayed against both the client and the fake Nailgun."""
 
 from __future__ import annotations
 

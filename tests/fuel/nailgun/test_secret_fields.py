@@ -1,4 +1,4 @@
-"""YAML-20: the fields that the Fuel UI treats as secret."""
+"""The fields that the Fuel UI treats as secret."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Verification of Nailgun's certificate, and the redirect from HTTP to HTTPS (U12)."""
+"""Verification of Nailgun's certificate, and the redirect from HTTP to HTTPS."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Running tasks through Nailgun and following them (U34)."""
+"""Running tasks through Nailgun and following them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U40, U41: which processes the real node programs take for daemons, and which files those read."""
+"""Which processes the real node programs take for daemons, and which files those read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Listing, writing and removing files in local node trees (U10, U23, FILE-02, FILE-04)."""
+"""Listing, writing and removing files in local node trees."""
 
 import errno
 import os
@@ -41,7 +41,7 @@ def test_directory_nodes_implement_the_nodes_protocol(tmp_path: Path) -> None:
 
 
 def test_each_service_is_found_once_its_file_exists(tmp_path: Path) -> None:
-    """F10. Nova's directory is a symlink, and Ceph's is empty at first."""
+    """Nova's directory is a symlink, and Ceph's is empty at first."""
     create_node(tmp_path)
     root = tmp_path / "node-46"
     (root / "etc/ceph").mkdir()
@@ -224,7 +224,7 @@ def test_oversized_content_is_rejected(tmp_path: Path) -> None:
 
 
 def test_removing_created_files_also_removes_their_directories(tmp_path: Path) -> None:
-    """U23: a removed override must leave no trace on the node."""
+    """A removed override must leave no trace on the node."""
     node_dir = create_node(tmp_path)
     (node_dir / "etc/hiera").chmod(0o750)
     before = snapshot_tree(tmp_path)
@@ -342,7 +342,7 @@ def test_write_removes_stale_temp_files(tmp_path: Path) -> None:
 
 
 def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
-    """FILE-04: a failed write must leave neither a truncated file nor a temporary one."""
+    """A failed write must leave neither a truncated file nor a temporary one."""
     create_node(small_disk, "46")
     create_node(small_disk.parent, "47")
     (small_disk.parent / "node-46").mkdir()

@@ -1,4 +1,4 @@
-"""R3: writes, creations and removals survive a power failure on a real file system.
+"""Writes, creations and removals survive a power failure on a real file system.
 
 The file system is on a loop device. Copying its image loses whatever has not been flushed, as a power failure would.
 """

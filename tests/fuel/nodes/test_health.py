@@ -1,4 +1,4 @@
-"""U37: the parsers of the health checks, with the formats of Pacemaker 1.1.12 and HAProxy 1.5."""
+"""The parsers of the health checks, with the formats of Pacemaker 1.1.12 and HAProxy 1.5."""
 
 from __future__ import annotations
 

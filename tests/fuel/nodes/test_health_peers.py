@@ -1,4 +1,4 @@
-"""U37: the real scripts against real Apache with mod_wsgi, HAProxy and RabbitMQ."""
+"""The real scripts against real Apache with mod_wsgi, HAProxy and RabbitMQ."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ def apache(node: Container, needs_apache: None, needs_curl: None) -> Container:
 def test_application_that_cannot_load_is_unhealthy_until_it_is_repaired(apache: Container) -> None:
     before = apache.check_health()
     assert before.healthy.keys() == {f"apache:{name}" for name in ("apache2", "horizon", *KEYSTONE)}
-    # A reload does not end this process, and must not wait for that (U41).
+    # A reload does not end this process, and must not wait for that.
     apache.start("setpriv --reuid=nobody bash -c 'exec -a keystone-main sleep infinity'")
     apache.write("/run/keystone.conf", "fernett")
     assert apache.restart(*KEYSTONE) == set(KEYSTONE)

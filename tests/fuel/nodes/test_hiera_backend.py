@@ -1,4 +1,4 @@
-"""U15, F5: removing the Hiera backend over the bus leaves nothing behind."""
+"""Removing the Hiera backend over the bus leaves nothing behind."""
 
 from __future__ import annotations
 

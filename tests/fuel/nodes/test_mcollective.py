@@ -1,7 +1,4 @@
-"""End-to-end syncs of a recorded environment over a real bus with real daemons.
-
-Requirements: U8, U10, U14, FILE-01, FILE-02, YAML-20.
-"""
+"""End-to-end syncs of a recorded environment over a real bus with real daemons."""
 
 from __future__ import annotations
 
@@ -170,7 +167,7 @@ def test_override_file_is_created_and_removed(
 def test_secrets_stay_out_of_process_lists_and_output(
     lab: Laboratory, nodes_dir: Path, run_over_bus: Callable[..., Any], cli: CommandLine, tmp_path: Path
 ) -> None:
-    """YAML-20. The daemon's log on the node is outside our control, which is documented."""
+    """The daemon's log on the node is outside our control, which is documented."""
     assert run_over_bus("sync").code == 0
     target_options = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
     secret_options = ("--key", "canary_password", "--value-file", "-", "--type", "str")
@@ -225,7 +222,7 @@ def test_read_returns_content_and_attributes(nodes_dir: Path, nodes: MCollective
 
 
 def test_large_binary_content_round_trips(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
-    """BUS-19: incompressible content needs several messages in each direction."""
+    """Incompressible content needs several messages in each direction."""
     content = random.Random(0).randbytes(4_000_000)
     large_file = nodes.write("121", "override/large.yaml", content, None)
     assert read_file(nodes, "override/large.yaml") == large_file
@@ -241,7 +238,7 @@ def test_large_binary_content_round_trips(nodes_dir: Path, nodes: MCollectiveNod
 def test_compressed_write_arrives_intact(
     nodes_dir: Path, nodes: MCollectiveNodes, monkeypatch: pytest.MonkeyPatch, path: str, line_count: int
 ) -> None:
-    """U13, BUS-19: an empty file, a small one, and 2 MB of non-ASCII text each take one upload of less than 500 KB."""
+    """An empty file, a small one, and 2 MB of non-ASCII text each take one upload of less than 500 KB."""
     content = "".join(f"node-{number}: {{name: \N{SNOWMAN}, role: compute}}\n" for number in range(line_count)).encode()
     upload_sizes: list[int] = []
     upload = Agents.upload
@@ -269,7 +266,7 @@ def test_file_changed_after_reading_is_not_overwritten(nodes_dir: Path, nodes: M
 
 @pytest.mark.long
 def test_concurrent_reader_sees_only_complete_files(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
-    """FILE-01, over the bus and through the symlink."""
+    """Over the bus and through the symlink."""
     file = read_file(nodes, "astute.yaml")
     valid_digests = {file.sha256}
     path = nodes_dir / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
@@ -298,7 +295,7 @@ def test_concurrent_reader_sees_only_complete_files(nodes_dir: Path, nodes: MCol
 def test_daemon_killed_before_the_rename_leaves_the_old_file(
     lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """FILE-01: the next write removes the temporary directory."""
+    """The next write removes the temporary directory."""
     node = lab.nodes["121"]
     file = read_file(nodes, "globals.yaml")
     upload = Agents.upload
@@ -328,7 +325,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
 def test_unresponsive_node_is_reported_and_the_others_continue(
     lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, run_over_bus: Callable[..., Any]
 ) -> None:
-    """U14, BUS-18: silence must not pass as success, nor stop the other nodes."""
+    """Silence must not pass as success, nor stop the other nodes."""
     lab.nodes["125"].process.pause()
     try:
         short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=SILENCE_SECONDS)
@@ -367,7 +364,7 @@ def test_broker_outage_fails_pending_work_and_a_retry_succeeds(
 
 
 def test_wrong_psk_finds_no_nodes(lab: Laboratory, nodes_dir: Path, cli: CommandLine, tmp_path: Path) -> None:
-    """U14: nodes ignore a request with the wrong key, which must not look like an empty environment."""
+    """Nodes ignore a request with the wrong key, which must not look like an empty environment."""
     config = tmp_path / "client.cfg"
     config.write_text(lab.config.read_text().replace(lab.psk, "another-key"))
     with expect_replies_only_from():
@@ -379,7 +376,7 @@ def test_wrong_psk_finds_no_nodes(lab: Laboratory, nodes_dir: Path, cli: Command
 
 
 def test_block_that_nodes_share_is_compressed_once(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
-    """U13: each node unpacks a file of several gzip members."""
+    """Each node unpacks a file of several gzip members."""
     shared_block = "nodes:\n" + "".join(f"- \N{SNOWMAN} {number}\n" for number in range(50_000))
     with LargeBlockCache().activate(), mock.patch("gzip.compress", wraps=gzip.compress) as compress:
         for node_id in NODE_IDS:
@@ -390,7 +387,6 @@ def test_block_that_nodes_share_is_compressed_once(nodes_dir: Path, nodes: MColl
 
 
 def test_writes_reuse_the_connection_to_the_broker(nodes: MCollectiveNodes) -> None:
-    """U13."""
     with mock.patch.object(broker, "BrokerConnection", wraps=broker.BrokerConnection) as connect:
         for node_id in NODE_IDS:
             nodes.write(node_id, "override/new.yaml", b"a: 1\n", None)

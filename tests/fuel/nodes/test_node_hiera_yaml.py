@@ -1,4 +1,4 @@
-"""U24: a node's hiera.yaml is read safely along with its settings files, from trees and over the bus."""
+"""A node's hiera.yaml is read safely along with its settings files, from trees and over the bus."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U38, U40: the real programs that read, write and restore the services' files. oslo.config judges the results."""
+"""The real programs that read, write and restore the services' files. oslo.config judges the results."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U37: the real scripts check and restart the resources of a real Pacemaker cluster of three nodes.
+"""The real scripts check and restart the resources of a real Pacemaker cluster of three nodes.
 
 The daemons are stand-ins. Each test breaks a different one, so that the tests can share the cluster.
 """
@@ -143,7 +143,7 @@ def test_clone_is_restarted_on_that_node_only(cluster: list[Container]) -> None:
 
 def test_dead_daemon_is_not_healthy_although_pacemaker_shows_it_as_started(cluster: list[Container]) -> None:
     node = cluster[1]
-    # Another user's process of that name neither hides the failure nor holds up the restart (U41).
+    # Another user's process of that name neither hides the failure nor holds up the restart.
     node.start("setpriv --reuid=nobody bash -c 'exec -a /usr/bin/heat-engine sleep infinity'")
     node.run("kill $(cat /run/heat-engine.pid)")
     node.wait_for_health(lambda health: "pacemaker:p_heat-engine" not in health.healthy)
@@ -170,7 +170,7 @@ def test_daemon_that_cannot_start_is_an_error_and_can_be_repaired(cluster: list[
 
 
 def test_old_failure_is_cleaned_up_before_the_start(cluster: list[Container]) -> None:
-    """U37: a cleanup that races with the start can fail other resources. The probe shows when the cleanup ran."""
+    """A cleanup that races with the start can fail other resources. The probe shows when the cleanup ran."""
     node = cluster[2]
     node.run("crm_resource --wait; crm_resource --resource p_heat-engine --node host3.test --fail")
     node.wait_for_command("crm_mon -1 | grep 'p_heat-engine.*asyncmon'")

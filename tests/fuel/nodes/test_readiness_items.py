@@ -1,4 +1,4 @@
-"""U43: the probes of the APIs and of Galera, with recordings of Mitaka's services and with a real Keystone."""
+"""The probes of the APIs and of Galera, with recordings of Mitaka's services and with a real Keystone."""
 
 from __future__ import annotations
 
@@ -196,7 +196,7 @@ def test_check_without_an_item_is_not_reported_as_done() -> None:
 
 
 def test_no_module_is_imported_from_the_agents_working_directory(shell: RootedShell) -> None:
-    """U41: Fuel's agent runs commands in /tmp, where any user can create a json.py."""
+    """Fuel's agent runs commands in /tmp, where any user can create a json.py."""
     shell.install("python2.7", f"pwd >>{shell.root}/directories")
     take_sample(shell)
     assert set((shell.root / "directories").read_text().split()) == {"/"}

@@ -1,4 +1,4 @@
-"""U43: the probes under Python 2.7, against real MariaDB with Galera, dnsmasq and network namespaces.
+"""The probes under Python 2.7, against real MariaDB with Galera, dnsmasq and network namespaces.
 
 The daemons only sleep. The tables have those columns of Mitaka's that the probes read.
 """
@@ -142,7 +142,7 @@ def test_each_database_of_a_daemon_is_tried_as_the_services_user(node: Container
         assert expected in read_states(node, "database")["nova-api"]
     node.write(path, DATABASE)
     node.run(f"chmod 600 {path}")
-    assert "the probe failed" in read_states(node, "database")["nova-api"], "U41: only root can read the file"
+    assert "the probe failed" in read_states(node, "database")["nova-api"], "only root can read the file"
 
 
 def test_failure_of_one_probe_leaves_the_results_of_the_others(node: Container) -> None:

@@ -1,4 +1,4 @@
-"""U37: the real scripts and parsers of the health checks, on what Fuel's own versions of the tools have printed.
+"""The real scripts and parsers of the health checks, on what Fuel's own versions of the tools have printed.
 
 The tools are stubs that replay recordings of Pacemaker 1.1, HAProxy 1.5 and 1.6, ``ss``, Upstart and Ceph.
 """

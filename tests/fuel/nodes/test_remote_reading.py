@@ -1,4 +1,4 @@
-"""Reading a node by running the real commands in a local shell (U8, U14)."""
+"""Reading a node by running the real commands in a local shell."""
 
 import hashlib
 import os

@@ -1,4 +1,4 @@
-"""Writing to a node by running the real commands in a local shell (U10, FILE-01 to FILE-05)."""
+"""Writing to a node by running the real commands in a local shell."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def test_commands_work_in_dash_and_bash_with_any_environment(node_dir: Path, tmp
 
 
 def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
-    """FILE-02, YAML-20: content is not part of any command, and the temporary file is 0600 in a 0700 directory."""
+    """Content is not part of any command, and the temporary file is 0600 in a 0700 directory."""
     observations: list[dict[str, object]] = []
 
     def inspect_request(_identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
@@ -122,7 +122,7 @@ def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("writes", [10, pytest.param(1000, marks=pytest.mark.long)])
 def test_concurrent_reader_sees_only_complete_files(node_dir: Path, writes: int) -> None:
-    """FILE-01: Puppet may read a file at any moment."""
+    """Puppet may read a file at any moment."""
     nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
     valid_digests = {hashlib.sha256(ASTUTE).hexdigest()}
@@ -258,14 +258,14 @@ def test_shell_metacharacters_in_names_are_harmless(node_dir: Path, path: str) -
 
 @pytest.mark.parametrize("path", ["a$b.yaml", "a;b.yaml", "a|b.yaml"])
 def test_file_name_is_not_subject_to_the_agents_path_rules(node_dir: Path, path: str) -> None:
-    """BUS-19: uploads go to a temporary name, so only the directory has to satisfy the agent."""
+    """Uploads go to a temporary name, so only the directory has to satisfy the agent."""
     open_nodes(node_dir).write("46", path, NEW_CONTENT, None)
     assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
 
 
 @pytest.mark.parametrize("directory", ["a&&b", "`a`", "y" * 200], ids=["ampersands", "backticks", "long"])
 def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path, directory: str) -> None:
-    """BUS-19: the agent refuses long paths and odd characters, so such a request is never sent."""
+    """The agent refuses long paths and odd characters, so such a request is never sent."""
     rpc = ShellRpc()
     before = snapshot_tree(node_dir)
     with pytest.raises(NodeFileError, match=r"upload agent rejects|too long for MCollective"):
@@ -275,7 +275,7 @@ def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path
 
 
 def test_removing_created_files_also_removes_their_directories(node_dir: Path) -> None:
-    """U23: a removed override must leave no trace on the node."""
+    """A removed override must leave no trace on the node."""
     (node_dir / "etc/hiera").chmod(0o750)
     before = snapshot_tree(node_dir)
     nodes = open_nodes(node_dir)
@@ -366,7 +366,7 @@ CONTENTS = {
 
 @pytest.mark.parametrize("content", CONTENTS.values(), ids=CONTENTS)
 def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
-    """BUS-19: ``ShellRpc`` rejects what the real agent rejects, and any message of 2 MB or more."""
+    """``ShellRpc`` rejects what the real agent rejects, and any message of 2 MB or more."""
     nodes = open_nodes(node_dir)
     written_file = nodes.write("46", "astute.yaml", content, read_file(nodes, "astute.yaml"))
     assert (node_dir / TARGET).read_bytes() == content
@@ -387,7 +387,7 @@ def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], l
 
 @pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
 def test_content_is_uploaded_compressed(node_dir: Path, path: str) -> None:
-    """U13: a file that exceeds the size of a message needs only one small upload."""
+    """A file that exceeds the size of a message needs only one small upload."""
     content = b"".join(b"node-%d: {role: compute, online: true}\n" % number for number in range(50_000))
     rpc = ShellRpc()
     nodes = open_nodes(node_dir, rpc)
@@ -421,7 +421,7 @@ CORRUPTIONS: dict[str, Callable[[bytes], bytes]] = {
 
 @pytest.mark.parametrize("corrupt", CORRUPTIONS.values(), ids=CORRUPTIONS)
 def test_corrupted_upload_is_not_installed(node_dir: Path, corrupt: Callable[[bytes], bytes]) -> None:
-    """FILE-01: neither an invalid stream nor a valid one with the wrong content reaches the file."""
+    """Neither an invalid stream nor a valid one with the wrong content reaches the file."""
 
     def store_corrupted(path: Path, content: bytes) -> Outcome:
         path.write_bytes(corrupt(content))
@@ -467,7 +467,7 @@ class KillSwitch:
 @pytest.mark.parametrize("after", [1, 2])
 @pytest.mark.parametrize("path", ["astute.yaml", "override/node/new.yaml"])
 def test_killed_write_leaves_files_intact_and_the_next_write_cleans_up(node_dir: Path, after: int, path: str) -> None:
-    """FILE-01: the master is killed after the first command or after the upload, and the retry starts immediately."""
+    """The master is killed after the first command or after the upload, and the retry starts immediately."""
     nodes = open_nodes(node_dir)
     expected = read_file(nodes, path) if path == "astute.yaml" else None
     with pytest.raises(NodeFileError, match="killed"):
@@ -530,7 +530,7 @@ def test_repeated_requests_are_idempotent(node_dir: Path, path: str) -> None:
 def test_resent_command_does_not_touch_the_verified_file(
     node_dir: Path, tmp_path: Path, path: str, installer: str
 ) -> None:
-    """FILE-01: just before the file is installed, a copy of the command starts to unpack the upload and gets no
+    """Just before the file is installed, a copy of the command starts to unpack the upload and gets no
     further."""
     resent_dir = tmp_path / "resent"
     resent_dir.mkdir()
@@ -619,7 +619,7 @@ def install_selinux_stubs(tmp_path: Path, log: Path) -> str:
 
 
 def test_labels_are_not_touched_without_selinux(node_dir: Path, tmp_path: Path) -> None:
-    """FILE-05: there is no label to copy, although SELinux's programs may be installed."""
+    """There is no label to copy, although SELinux's programs may be installed."""
     if Path("/sys/fs/selinux/enforce").exists():
         pytest.skip("SELinux is at work here")
     log = tmp_path / "noted"
@@ -630,7 +630,7 @@ def test_labels_are_not_touched_without_selinux(node_dir: Path, tmp_path: Path) 
 
 
 def test_labels_are_preserved_with_selinux(node_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """FILE-05: the scripts are patched to detect SELinux, and a fake ``stat`` reports the labels."""
+    """The scripts are patched to detect SELinux, and a fake ``stat`` reports the labels."""
     log = tmp_path / "noted"
     search_path = install_selinux_stubs(tmp_path, log)
     existing_path = str(tmp_path)
@@ -667,7 +667,7 @@ def test_extended_attributes_and_acls_are_preserved(node_dir: Path) -> None:
 
 @pytest.mark.parametrize("content", [CONTENTS["large"], b"#" * 100_000], ids=["uploading", "unpacking"])
 def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path, content: bytes) -> None:
-    """FILE-04: a failed write must leave neither a truncated file nor a temporary one."""
+    """A failed write must leave neither a truncated file nor a temporary one."""
     node_dir = create_node(small_disk)
     nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")

@@ -1,4 +1,4 @@
-"""U41: the real node programs read and write no file that the service's user could not. The kernel is the judge."""
+"""The real node programs read and write no file that the service's user could not. The kernel is the judge."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Narrowing a node source to the nodes that Nailgun lists (U4)."""
+"""Narrowing a node source to the nodes that Nailgun lists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The node health check that ``doctor`` runs, and how it reports each kind of failure (U8)."""
+"""The node health check that ``doctor`` runs, and how it reports each kind of failure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U34, U37: the real scripts that list, inspect and restart services, in a real shell.
+"""The real scripts that list, inspect and restart services, in a real shell.
 
 Puppet is real. The init systems are stubs that print what the real tools print, and ``/proc`` is a directory.
 """
@@ -231,7 +231,7 @@ def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, ini
 
 
 def test_pacemakers_cleanup_precedes_the_ban(shell: RootedShell) -> None:
-    """U37: a cleanup after the ban would race with the start. ``test_pacemaker.py`` has the real Pacemaker."""
+    """A cleanup after the ban would race with the start. ``test_pacemaker.py`` has the real Pacemaker."""
     log = shell.root / "pacemaker.log"
     for program in ("cibadmin", "crm_resource"):
         shell.install(program, f'echo "$*" >>{log}; echo "running on: other-node"')
@@ -306,7 +306,7 @@ def test_scripts_run_over_a_real_bus(laboratory: Laboratory) -> None:
 
 
 def test_health_of_many_nodes_is_requested_in_batches() -> None:
-    """U13: the requests of all nodes together would take more memory than the rest of a stage."""
+    """The requests of all nodes together would take more memory than the rest of a stage."""
     rpc = ShellRpc(intercept=lambda identity, *_: ErrorReply(identity, 1, "busy"))
     node_ids = [str(number) for number in range(450)]
     with mock.patch.object(rpc, "call_each", wraps=rpc.call_each) as call_each:

@@ -1,4 +1,4 @@
-"""U37: the checks of Ceph and MongoDB. The clients' stand-ins reply as Ceph 16 and MongoDB 4.2 do."""
+"""The checks of Ceph and MongoDB. The clients' stand-ins reply as Ceph 16 and MongoDB 4.2 do."""
 
 from __future__ import annotations
 

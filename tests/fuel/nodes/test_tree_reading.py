@@ -1,4 +1,4 @@
-"""Reading a local node tree. An unreadable file does not affect the others (U8, U14)."""
+"""Reading a local node tree. An unreadable file does not affect the others."""
 
 import hashlib
 import os

@@ -1,4 +1,4 @@
-"""Atomic file replacement in a local directory (FILE-01, FILE-02, FILE-05)."""
+"""Atomic file replacement in a local directory."""
 
 import errno
 import os
@@ -76,7 +76,7 @@ def test_symlink_that_replaced_the_file_is_not_touched(directory: Directory) -> 
 
 @pytest.mark.needs("root")
 def test_owner_and_group_are_preserved(directory: Directory) -> None:
-    """FILE-02: the file is replaced by a new one, which would otherwise belong to the writer."""
+    """The file is replaced by a new one, which would otherwise belong to the writer."""
     os.chown(directory.file, 1234, 4321)
     directory.file.chmod(0o4640)
     file_stat = tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
@@ -84,7 +84,7 @@ def test_owner_and_group_are_preserved(directory: Directory) -> None:
 
 
 def test_temp_file_is_private_and_in_the_same_directory(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """FILE-02: other users can never read the temporary file, and Hiera ignores its name."""
+    """Other users can never read the temporary file, and Hiera ignores its name."""
     observations: list[tuple[str, int]] = []
     write_all = tree_writing._write_all
 
@@ -235,7 +235,7 @@ def test_new_file_inherits_the_directorys_owner(directory: Directory, owner: tup
 
 
 def test_labels_and_attributes_are_copied(directory: Directory) -> None:
-    """FILE-05: a daemon that could read the old file must be able to read the new one."""
+    """A daemon that could read the old file must be able to read the new one."""
     try:
         os.setxattr(directory.file, "user.note", b"kept")
     except OSError as error:
@@ -345,7 +345,7 @@ def is_complete_version(content: bytes) -> bool:
 
 @pytest.mark.slow
 def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> None:
-    """FILE-01: Puppet may read a file at any moment."""
+    """Puppet may read a file at any moment."""
     writer = start_writer(directory.path, 200)
     read_count = 0
     while writer.poll() is None or read_count < 1000:
@@ -360,7 +360,7 @@ def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> Non
 
 @pytest.mark.slow
 def test_killed_writer_leaves_a_complete_file(directory: Directory) -> None:
-    """FILE-01: the writer is killed at varying points, and its temporary files are removed later."""
+    """The writer is killed at varying points, and its temporary files are removed later."""
     for delay_seconds in (0.0, 0.005, 0.011, 0.017, 0.023, 0.031):
         writer = start_writer(directory.path, 1_000_000)
         time.sleep(delay_seconds)

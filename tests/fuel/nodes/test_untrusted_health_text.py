@@ -1,4 +1,4 @@
-"""U41, U43: no text that a health check reads or prints can become a result for another service.
+"""No text that a health check reads or prints can become a result for another service.
 
 The real scripts run with oslo.config and SQLAlchemy. Only the process table is simulated.
 """

@@ -1,4 +1,4 @@
-"""The ``writable`` setting, for both local trees and MCollective (F4, F5, U10)."""
+"""The ``writable`` setting, for both local trees and MCollective."""
 
 from __future__ import annotations
 

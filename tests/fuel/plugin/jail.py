@@ -22,7 +22,7 @@ COMMANDS = (
 )
 MOUNTED = ("usr/lib", "usr/lib64", "usr/lib32", "lib", "lib64", "proc", "dev")
 ASTUTE_ENVIRON = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "en_US.UTF-8"}
-"""The environment of a task under Astute, which has no HOME and no USER (F5)."""
+"""The environment of a task under Astute, which has no HOME and no USER."""
 
 
 @dataclass(frozen=True)

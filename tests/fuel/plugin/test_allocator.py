@@ -19,7 +19,7 @@ ctypes.CDLL(None).malloc_stats()
 
 
 def test_threads_share_one_heap(tmp_path: Path) -> None:
-    """U13: with a heap for each thread, a stage on 1000 nodes exceeds its memory limit."""
+    """With a heap for each thread, a stage on 1000 nodes exceeds its memory limit."""
     for directory in ("deployment_scripts", "script", ".venv/bin"):
         (tmp_path / directory).mkdir(parents=True)
     (tmp_path / "script/bootstrap").touch()

@@ -1,4 +1,4 @@
-"""U3, F3, F5: converting the plugin's attributes to settings."""
+"""Converting the plugin's attributes to settings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F2: the build stops unless it knows the name, version and license of everything that it bundles."""
+"""The build stops unless it knows the name, version and license of everything that it bundles."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""T5, U30: storage works with the RPM's Python, whose SQLite has another version and other defaults than the tests'."""
+"""Storage works with the RPM's Python, whose SQLite has another version and other defaults than the tests'."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F2, F5, RUN-15: the default RPM in a root with CentOS 7's glibc 2.17 and none of this machine's libraries.
+"""The default RPM in a root with CentOS 7's glibc 2.17 and none of this machine's libraries.
 
 ``centos7.json`` pins what is in the root. As on a master, ``/bin/sh`` is bash and there is no C.UTF-8 locale.
 """

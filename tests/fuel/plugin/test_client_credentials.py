@@ -1,4 +1,4 @@
-"""F7: on a master, the login of the ``fuel`` client applies unless another is configured."""
+"""On a master, the login of the ``fuel`` client applies unless another is configured."""
 
 from __future__ import annotations
 

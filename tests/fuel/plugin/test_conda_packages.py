@@ -1,4 +1,4 @@
-"""F2: conda packages are pinned, verified and installed without conda. The channel here is a local one."""
+"""Conda packages are pinned, verified and installed without conda. The channel here is a local one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U1, U2, U15: the position of the plugin's tasks in the deployment graph of each Fuel release."""
+"""The position of the plugin's tasks in the deployment graph of each Fuel release."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def test_only_expected_tasks_run_concurrently_with_the_pre_and_post_stages(relea
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("node", ROLES)
 def test_failed_node_stops_the_same_nodes_as_without_the_plugin(release: str, node: str) -> None:
-    """F8: Fuel tolerates some failed nodes, and goes on with those that do not depend on them."""
+    """Fuel tolerates some failed nodes, and goes on with those that do not depend on them."""
     without_plugin = build_graph(release, with_plugin=False)
     assert build_graph(release).find_nodes_failing_with(node) == without_plugin.find_nodes_failing_with(node)
 
@@ -126,7 +126,7 @@ def test_every_node_depends_directly_on_the_main_stage_so_that_its_failure_stops
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_hiera_backend_is_off_during_the_upload(release: str) -> None:
-    """U15: the backend is disabled on each node before any upload, and enabled again before the node is deployed."""
+    """The backend is disabled on each node before any upload, and enabled again before the node is deployed."""
     graph = build_graph(release)
     for name in (OFF, ON):
         assert graph.find(name) == {(name, node) for node in ROLES}
@@ -141,7 +141,7 @@ def test_hiera_backend_is_off_during_the_upload(release: str) -> None:
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_every_relation_resolves_in_each_release(release: str) -> None:
-    """U2: Nailgun silently drops a dangling relation, and then cannot draw the graph."""
+    """Nailgun silently drops a dangling relation, and then cannot draw the graph."""
     task_ids = [task["id"] for task in (*load_fuel_tasks(release), *PLUGIN_TASKS)]
     assert find_dangling_relations(PLUGIN_TASKS, task_ids) == []
     assert find_dangling_relations(load_fuel_tasks(release), task_ids) == []
@@ -201,7 +201,7 @@ def _assign_roles(nodes: list[dict[str, Any]]) -> dict[str, list[str]]:
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_task_is_late_if_the_main_stage_could_not_wait_for_it(release: str) -> None:
-    """U48: the product judges by task names, and must agree with the graph of the nodes' tasks."""
+    """The product judges by task names, and must agree with the graph of the nodes' tasks."""
     graph = build_graph(release)
     late_ids = find_late_tasks(parse_deployment_tasks([*load_fuel_tasks(release), *PLUGIN_TASKS]))
     deployed_ids = get_task_names(graph.predecessors)

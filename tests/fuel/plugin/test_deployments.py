@@ -1,4 +1,4 @@
-"""U1, U3, U4, U5, U8, U10, U12, F2, F4, F5: the installed plugin with all its peers, run as Astute runs it.
+"""The installed plugin with all its peers, run as Astute runs it.
 
 The broker and Keystone are real. The nodes are simulated, except in one long test. Nailgun is a double behind the
 master's certificate. ConfigDB is embedded, or served from the bundled runtime behind keystonemiddleware.
@@ -76,7 +76,7 @@ def test_deployment_works_with_the_embedded_configdb(
 
 
 def test_recorded_fuel_10_deployment_succeeds_without_changing_any_node(master: Jail, bus: Bus, tmp_path: Path) -> None:
-    """F6: the master and the nodes have exactly the files that Fuel 10 wrote. Node 9 is in no environment."""
+    """The master and the nodes have exactly the files that Fuel 10 wrote. Node 9 is in no environment."""
     data_file = master.root / "etc/fuel/cluster/1" / RECORDINGS["newton"]
     data_file.parent.mkdir(parents=True)
     data_file.write_text(read_recording("newton"))
@@ -92,7 +92,7 @@ def test_recorded_fuel_10_deployment_succeeds_without_changing_any_node(master: 
 def test_recorded_fuel_9_data_deploys_with_a_login(
     master: Jail, bus: Bus, nailgun_server: NailgunServer, tmp_path: Path, release: str
 ) -> None:
-    """F6: the master's file is as recorded, except that its addresses and login point to this test's servers."""
+    """The master's file is as recorded, except that its addresses and login point to this test's servers."""
     directory = copy_nodes("recorded/fuel-9.2", tmp_path / "nodes")
     trees = load_trees(directory)
     nailgun = create_small_nailgun(1).set_all_statuses("deploying")
@@ -136,7 +136,7 @@ def serve_configdb(master: Jail, keystone: peer.Keystone, region: str) -> Iterat
     keystone.request("POST", "/regions", {"region": {"id": region}})
     (master.root / "etc/configdb-sync").mkdir(mode=0o700, exist_ok=True)
     write_master_config(master.root)
-    # No domain is configured anywhere: on a master, the service and the commands must find it themselves (F6).
+    # No domain is configured anywhere: on a master, the service and the commands must find it themselves.
     no_domain = {"user_domain_id": "", "project_domain_id": ""}
     password = keystone.create_master_login()["OS_PASSWORD"]
     keystone.write_settings(master.root / "etc/configdb-sync/service.yaml", password=password, **no_domain)
@@ -161,7 +161,7 @@ def serve_configdb(master: Jail, keystone: peer.Keystone, region: str) -> Iterat
 def test_deployment_finds_configdb_in_the_keystone_catalog_and_logs_in(
     master: Jail, bus: Bus, nailgun_server: NailgunServer, keystone: peer.Keystone, tmp_path: Path
 ) -> None:
-    """F2: all three stages with authentication. The user is set in the Fuel UI, and the password on the master."""
+    """All three stages with authentication. The user is set in the Fuel UI, and the password on the master."""
     trees = load_trees(create_node_trees(tmp_path / "t", "1", "2", "3"))
     nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
     nailgun.validate_token = keystone.is_valid
@@ -223,7 +223,7 @@ def test_real_environment_deploys_with_keystone_nailgun_and_configdb(
     env_id: int,
     release: str,
 ) -> None:
-    """F4: with recorded data, and one Keystone token for both Nailgun and ConfigDB."""
+    """With recorded data, and one Keystone token for both Nailgun and ConfigDB."""
     recording = load_recording(environment, env_id, release)
     recording.nailgun.validate_token = keystone.is_valid
     trees = load_trees(recording.directory)
@@ -240,7 +240,7 @@ def test_real_environment_deploys_with_keystone_nailgun_and_configdb(
 def test_override_is_written_to_and_removed_from_real_mcollective_nodes(
     master: Jail, nailgun_server: NailgunServer, keystone: peer.Keystone, environment: Callable[[int], Path]
 ) -> None:
-    """U8, U10: only Nailgun is simulated, and it replays recorded responses."""
+    """Only Nailgun is simulated, and it replays recorded responses."""
     reason = laboratory.find_missing_prerequisite()
     if reason is not None:
         pytest.skip(reason)

@@ -1,4 +1,4 @@
-"""F2: reading the libraries and symbol versions that a binary needs."""
+"""Reading the libraries and symbol versions that a binary needs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F3, F7: what the form shows, what the browser and Nailgun accept, and that a deployment can use all of that."""
+"""What the form shows, what the browser and Nailgun accept, and that a deployment can use all of that."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def test_new_user_sees_one_choice_whose_default_is_this_master() -> None:
 
 @pytest.mark.parametrize("name", ["tenant", "parallel", "unsafe_share"])
 def test_form_has_the_default_of_the_setting(name: str) -> None:
-    """U13, F3: a stage takes its settings from the form, so a default that changes only in the code has no effect."""
+    """A stage takes its settings from the form, so a default that changes only in the code has no effect."""
     assert FIELDS[name]["value"] == str(getattr(Settings, name))
 
 

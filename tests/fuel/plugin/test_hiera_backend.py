@@ -1,4 +1,4 @@
-"""U15, F2: the installed command removes the Hiera backend from nodes, using only the files in the package."""
+"""The installed command removes the Hiera backend from nodes, using only the files in the package."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F5: the launcher runs the bundled Python, needs no environment, and explains its failures."""
+"""The launcher runs the bundled Python, needs no environment, and explains its failures."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def checkout(plugin_dir: Path) -> Path:
 @pytest.mark.slow
 @pytest.mark.parametrize("launcher", ["configdb-sync", "upload_data_to_configdb"])
 def test_checkout_runs_through_a_link_from_another_directory(checkout: Path, tmp_path: Path, launcher: str) -> None:
-    """F11: the launchers use the checkout's environment, and import nothing from the current directory."""
+    """The launchers use the checkout's environment, and import nothing from the current directory."""
     (checkout / ".venv").symlink_to(sys.prefix)
     (tmp_path / "link").symlink_to(checkout / "deployment_scripts" / launcher)
     (tmp_path / "click.py").write_text("raise SystemExit('imported from the current directory')")
@@ -105,7 +105,7 @@ def test_checkout_runs_through_a_link_from_another_directory(checkout: Path, tmp
 
 @pytest.mark.parametrize("programs", [[], ["python"], ["configdb-sync"]], ids=["missing", "empty", "without Python"])
 def test_checkout_without_a_working_environment_names_the_missing_step(checkout: Path, programs: list[str]) -> None:
-    """F11: neither glibc nor the installation is to blame in a checkout."""
+    """Neither glibc nor the installation is to blame in a checkout."""
     for name in programs:
         create_fake_python(checkout / ".venv/bin" / name)
     process = run_launcher(checkout)
@@ -115,7 +115,7 @@ def test_checkout_without_a_working_environment_names_the_missing_step(checkout:
 
 @pytest.mark.parametrize("names", [[], ["script/bootstrap", "checksums.sha1"], ["script/bootstrap", "runtime/lib"]])
 def test_damaged_installation_never_uses_a_stray_environment(plugin_dir: Path, names: list[str]) -> None:
-    """F11: this includes a package from ``fpb --build .``, which contains the scripts of a checkout."""
+    """This includes a package from ``fpb --build .``, which contains the scripts of a checkout."""
     for name in (*names, ".venv/bin/python", ".venv/bin/configdb-sync"):
         create_fake_python(plugin_dir / name)
     process = run_launcher(plugin_dir)
@@ -136,7 +136,7 @@ CACHE_FLAWS: dict[str, Callable[[Path], None]] = {
 
 @pytest.mark.parametrize("flaw", CACHE_FLAWS)
 def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None:
-    """F5: bytecode planted by another user would run as root."""
+    """Bytecode planted by another user would run as root."""
     cache = _get_bytecode_cache_dir(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").stderr == ""

@@ -1,4 +1,4 @@
-"""T14: logrotate rotates the usage log of a running service without losing a line."""
+"""Logrotate rotates the usage log of a running service without losing a line."""
 
 from __future__ import annotations
 

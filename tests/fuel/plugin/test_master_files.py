@@ -1,4 +1,4 @@
-"""F1, F3, F5: the plugin's metadata, settings and tasks are valid for Fuel."""
+"""The plugin's metadata, settings and tasks are valid for Fuel."""
 
 from __future__ import annotations
 
@@ -144,14 +144,14 @@ def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict
     parameters = task["parameters"]
     assert parameters["puppet_manifest"] == f"{parameters['cwd']}/deployment_scripts/stage.pp"
     assert parameters["puppet_modules"] == f"{parameters['cwd']}/stage/{stage}/{{CLUSTER_ID}}"
-    # F10: a shell task could run another environment's script, and would give up waiting for Puppet after ten seconds.
+    # A shell task could run another environment's script, and would give up waiting for Puppet after ten seconds.
     assert (task["type"], task["version"], task["role"]) == ("puppet", "2.1.0", ["master"])
     assert parameters["puppet_start_timeout"] >= get_stage_limit("9.2")
     assert parameters["timeout"] >= parameters["puppet_start_timeout"] + get_stage_limit("9.2")
 
 
 def test_every_stage_has_one_spare_retry() -> None:
-    """F10: another environment's task may delete a good result, but each retry also repeats a real failure."""
+    """Another environment's task may delete a good result, but each retry also repeats a real failure."""
     fuel_default = 2
     retries = {task["parameters"]["retries"] for task in TASKS if task["role"] == ["master"]}
     assert retries == {fuel_default + 1}
@@ -165,7 +165,7 @@ def test_guide_has_nailgun_reload_the_tasks_after_a_change_of_version(option: st
 
 
 def test_guide_enables_only_this_plugin_in_the_fuel_clients_file(tmp_path: Path) -> None:
-    """F3: the clients of Fuel 9.2 and 11 write this layout, with sorted keys and a list of versions."""
+    """The clients of Fuel 9.2 and 11 write this layout, with sorted keys and a list of versions."""
     guide = (ROOT / "docs/how-to/install.md").read_text(encoding="utf-8")
     (command,) = re.findall(r"(?m)^\$ (sed .*)", guide)
 

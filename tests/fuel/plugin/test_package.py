@@ -1,4 +1,4 @@
-"""F1, F2, F4, F5: the contents of the RPM, and its tasks in an empty root."""
+"""The contents of the RPM, and its tasks in an empty root."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_package_is_readable_by_centos_7(rpm: Path) -> None:
 
 
 def test_bill_of_materials_lists_every_component_with_version_and_license(master: Jail) -> None:
-    """F2: CycloneDX's own library can read the bill, and every component has a license text."""
+    """CycloneDX's own library can read the bill, and every component has a license text."""
     root = master.root / DIRECTORY
     build_tools.load(ROOT / ".cache")
     from cyclonedx.model.bom import Bom
@@ -108,7 +108,7 @@ def test_bill_of_materials_lists_every_component_with_version_and_license(master
 
 
 def test_bill_of_materials_lists_exactly_the_shipped_conda_packages(master: Jail) -> None:
-    """F2: the lock file also pins build tools and readline, which are under the GPL and must not be shipped."""
+    """The lock file also pins build tools and readline, which are under the GPL and must not be shipped."""
     root = master.root / DIRECTORY
     components = json.loads((root / "bom.cdx.json").read_text())["components"]
     purls_by_name = {entry["name"]: entry["purl"] for entry in components if entry["purl"].startswith("pkg:conda/")}
@@ -129,7 +129,7 @@ def test_bill_of_materials_lists_exactly_the_shipped_conda_packages(master: Jail
 
 
 def test_the_runtime_is_small_and_holds_no_build_path(master: Jail) -> None:
-    """F2: anyone who could create a leftover build path on a master would control root's OpenSSL configuration."""
+    """Anyone who could create a leftover build path on a master would control root's OpenSSL configuration."""
     files = [path for path in (master.root / DIRECTORY / "runtime").rglob("*") if path.is_file()]
     build_paths = (bytes(ROOT / ".cache"), b"configdb-sync-plugin-", b"_placehold_")
     assert [path for path in files if any(text in path.read_bytes() for text in build_paths)] == []
@@ -257,7 +257,7 @@ def stock_rpm(needs_rpm: None, needs_node_python: None, tmp_path_factory: pytest
 
 
 def test_stock_builder_only_adds_files_to_the_package(stock_rpm: Path, rpm: Path) -> None:
-    """F11: ``fpb --build .`` packages everything that is not hidden, and otherwise agrees with ``script/plugin``."""
+    """``fpb --build .`` packages everything that is not hidden, and otherwise agrees with ``script/plugin``."""
     assert [problem for problem in build_plugin.check_rpm(stock_rpm) if not problem.startswith("tests")] == []
     for query in ("--provides", "--requires", "--scripts"):
         assert build_plugin.query_rpm(stock_rpm, query) == build_plugin.query_rpm(rpm, query)
@@ -267,7 +267,7 @@ def test_stock_builder_only_adds_files_to_the_package(stock_rpm: Path, rpm: Path
 
 
 def test_package_of_the_stock_builder_is_installed_and_removed_cleanly(stock_rpm: Path, tmp_path: Path) -> None:
-    """F11: the definitions for rpmbuild in ``pre_install.sh`` must not reach the shell."""
+    """The definitions for rpmbuild in ``pre_install.sh`` must not reach the shell."""
     jail = jails.create_jail(tmp_path)
     assert "%global" not in "".join(build_plugin.query_rpm(stock_rpm, "--scripts"))
     process = jail.rpm("--install", "--nodeps", "--nosignature", stock_rpm)

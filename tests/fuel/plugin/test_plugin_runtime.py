@@ -1,4 +1,4 @@
-"""F2: the bundled Python and libraries are pinned, and run on CentOS 7."""
+"""The bundled Python and libraries are pinned, and run on CentOS 7."""
 
 from __future__ import annotations
 

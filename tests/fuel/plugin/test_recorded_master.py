@@ -1,4 +1,4 @@
-"""U3, F3, F6: the plugin's settings are read from the deployment data of real Nailguns."""
+"""The plugin's settings are read from the deployment data of real Nailguns."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U14, F5: Astute kills an attempt after 300 seconds, and its retry continues where that attempt stopped."""
+"""Astute kills an attempt after 300 seconds, and its retry continues where that attempt stopped."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ def read_globals(tree: Tree) -> bytes:
 
 @pytest.mark.long
 def test_two_hundred_nodes_deploy_in_one_attempt(master: Jail, bus: Bus, tmp_path: Path) -> None:
-    """F5: a first deployment of 200 nodes with 468 KB of settings each stays within the task's time limit."""
+    """A first deployment of 200 nodes with 468 KB of settings each stays within the task's time limit."""
 
     write_environment(tmp_path / "t", 200, ENVIRONMENT)
     trees = {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in (tmp_path / "t").iterdir()}

@@ -1,4 +1,4 @@
-"""F2, F5: the RPM's scripts, with several versions installed and with untrusted directories."""
+"""The RPM's scripts, with several versions installed and with untrusted directories."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""F2: the installed services, started with the command lines of their units."""
+"""The installed services, started with the command lines of their units."""
 
 from __future__ import annotations
 
@@ -199,7 +199,7 @@ def test_upgrade_waits_for_a_sync_and_restarts_running_services(systemd_master: 
 def test_status_driver_in_the_documented_directory_survives_an_upgrade(
     systemd_master: Jail, rpm: Path, bytecode: SharedBytecode
 ) -> None:
-    """S6. The unit's own command line starts the service, through the launcher and in the unit's sandbox."""
+    """The unit's own command line starts the service, through the launcher and in the unit's sandbox."""
     master, directory = systemd_master, systemd_master.root / "etc/configdb-sync/drivers"
     write_settings(
         master, 'services: {tenants: {admin: "127.0.0.1:0", public: "127.0.0.1:0", drivers: "sync,configdb,local"}}'

@@ -1,4 +1,4 @@
-"""U3: the sources of the plugin's settings on a master, and their precedence."""
+"""The sources of the plugin's settings on a master, and their precedence."""
 
 from __future__ import annotations
 

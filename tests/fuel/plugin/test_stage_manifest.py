@@ -1,4 +1,4 @@
-"""F10: real Puppet runs the stage and the environment of its own command line, and waits for no restart."""
+"""Real Puppet runs the stage and the environment of its own command line, and waits for no restart."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_stage_gets_its_environment_and_its_failure_fails_the_task(plugin: Path)
 
 
 def test_puppet_outlives_its_summary(plugin: Path) -> None:
-    """F10: Fuel 9 reports a failure if Puppet exits right after its summary. A slow machine only widens the gap."""
+    """Fuel 9 reports a failure if Puppet exits right after its summary. A slow machine only widens the gap."""
     process = apply_stage(plugin, "pre", "7")
     summary_age = time.time() - (plugin.parent / "summary.yaml").stat().st_mtime
     assert process.returncode == 0

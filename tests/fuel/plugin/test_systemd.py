@@ -1,4 +1,4 @@
-"""U3: the settings file enables and disables the services under a real systemd."""
+"""The settings file enables and disables the services under a real systemd."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_services_apply_starts_restarts_and_stops_units_to_match_the_settings(ma
 
 @pytest.mark.long
 def test_the_watch_is_started_by_its_timer(master: Jail, machine: Machine) -> None:
-    """U29: a manual change appears in the metrics after the timer next fires, and disappears after a sync."""
+    """A manual change appears in the metrics after the timer next fires, and disappears after a sync."""
     command = "configdb-sync {} --env 1 --from /trees"
     shutil.copytree(ROOT / "examples/small-cloud", master.root / "trees", symlinks=True)
     assert machine.run(command.format("sync")).returncode == 0

@@ -1,4 +1,4 @@
-"""U3: the systemd units, and the steps that bring them in line with the settings."""
+"""The systemd units, and the steps that bring them in line with the settings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The retry policy (U13)."""
+"""The retry policy."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Retries, tokens and headers of API calls, without a network (U13, U17, RUN-06, RUN-07)."""
+"""Retries, tokens and headers of API calls, without a network."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def test_retry_after_is_honored_unless_it_is_too_long() -> None:
 
 
 def test_applied_put_with_lost_response_succeeds() -> None:
-    """The PUT is not sent again (RUN-07)."""
+    """The PUT is not sent again."""
     transport, session = create_session(ConnectionLostError("x"), OK)
     call = ApiCall("PUT", "/x", b"{}", idempotent=True, is_applied=lambda: True)
     assert session.call(call).status == 204
@@ -108,7 +108,7 @@ def test_unambiguous_failure_does_not_call_is_applied() -> None:
 
 
 def test_author_headers_are_sent_only_with_writes() -> None:
-    """Reads do not identify an author (U17)."""
+    """Reads do not identify an author."""
     transport, session = create_session(OK)
     session.call(GET)
     session.call(PUT)
@@ -143,7 +143,7 @@ def create_session_with_tokens(*script: ScriptStep, tokens: list[str]) -> tuple[
 
 
 def test_rejected_token_is_renewed_and_the_call_repeated() -> None:
-    """The repeated request has the same body (RUN-06)."""
+    """The repeated request has the same body."""
     transport, session = create_session_with_tokens(json_response(401, "{}"), OK, tokens=["CANARY-1", "CANARY-2"])
     assert session.call(PUT) == OK
     assert [request.headers["X-Auth-Token"] for request in transport.requests] == ["CANARY-1", "CANARY-2"]
@@ -151,7 +151,7 @@ def test_rejected_token_is_renewed_and_the_call_repeated() -> None:
 
 
 def test_second_401_is_an_error(caplog: pytest.LogCaptureFixture) -> None:
-    """There is no renewal loop, and no token appears in the error or the log (RUN-06)."""
+    """There is no renewal loop, and no token appears in the error or the log."""
     caplog.set_level(logging.DEBUG)
     transport, session = create_session_with_tokens(
         json_response(401, '{"message": "CANARY-2 is bad"}'), tokens=["CANARY-1", "CANARY-2", "CANARY-3"]
@@ -178,7 +178,7 @@ def test_debug_lines_have_no_token_and_no_body(caplog: pytest.LogCaptureFixture)
 
 
 def test_each_call_may_renew_the_token() -> None:
-    """A token that is valid for only two requests still serves many calls (RUN-06)."""
+    """A token that is valid for only two requests still serves many calls."""
 
     def respond(request: HttpRequest) -> HttpResponse:
         tokens.append(request.headers["X-Auth-Token"])

@@ -1,4 +1,4 @@
-"""No token or body is sent to an HTTP URL that redirects to HTTPS (U12).
+"""No token or body is sent to an HTTP URL that redirects to HTTPS.
 
 The rule does not apply to loopback addresses, so these tests mock a remote host with ``responses``.
 """

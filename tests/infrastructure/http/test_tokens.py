@@ -1,4 +1,4 @@
-"""Tokens and their renewal (RUN-06)."""
+"""Tokens and their renewal."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_invalid_token_is_rejected_and_not_shown(token_file: Path, content: byte
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o622, 0o666])
 def test_client_and_server_reject_a_token_file_that_is_not_private(token_file: Path, mode: int) -> None:
-    """The token gives access to every password of the cloud (U12)."""
+    """The token gives access to every password of the cloud."""
     token_file.write_text("CANARY-0123456789")
     token_file.chmod(mode)
     for read in (tokens.from_file(token_file).get_token, lambda: read_token(token_file)):

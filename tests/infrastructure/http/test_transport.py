@@ -1,4 +1,4 @@
-"""The HTTP transport: TLS (RUN-15, U12), connection pooling and proxies."""
+"""The HTTP transport: TLS, connection pooling and proxies."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def https_server(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tup
 
 @pytest.mark.slow
 def test_unknown_ca_fails_before_the_token_is_sent(https_server: tuple[str, list[tuple[int, str]]]) -> None:
-    """The server receives no request (RUN-15)."""
+    """The server receives no request."""
     url, requests = https_server
     with connect(url, token="CANARY", timing=fake_timing()) as client:
         with pytest.raises(TLSError, match="certificate cannot be verified"):

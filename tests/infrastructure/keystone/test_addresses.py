@@ -1,4 +1,4 @@
-"""Choosing the URLs for Keystone's version discovery and API versions (U5, U12)."""
+"""Choosing the URLs for Keystone's version discovery and API versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keystone login and catalog lookup (U5, RUN-06), in situations that are hard to produce with a real server."""
+"""Keystone login and catalog lookup, in situations that are hard to produce with a real server."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ FIRST_URL, SECOND_URL = "http://one.example/config", "http://other.example/confi
 def test_ambiguous_catalog_lists_the_endpoints(
     mock_http: responses.RequestsMock, services: list[list[Endpoint]], expected: str
 ) -> None:
-    """With several matching endpoints, the error explains how to choose one (R7)."""
+    """With several matching endpoints, the error explains how to choose one."""
     serve_catalog(mock_http, *services)
     with pytest.raises(ConfigDBError) as caught:
         connect("catalog", environ=ENVIRON, fallback=lambda: pytest.fail("the fallback must not be used"))
@@ -95,7 +95,7 @@ def test_ambiguous_catalog_lists_the_endpoints(
 
 
 def test_region_selects_one_endpoint(mock_http: responses.RequestsMock) -> None:
-    """R7: several entries with the same URL are not ambiguous."""
+    """Several entries with the same URL are not ambiguous."""
     serve_catalog(
         mock_http,
         [("public", "East", FIRST_URL), ("internal", "East", SECOND_URL), ("public", "West", SECOND_URL)],
@@ -127,7 +127,7 @@ def test_fallback_returning_404_counts_as_no_endpoint(mock_http: responses.Reque
 
 
 def test_rejected_token_is_renewed_once(mock_http: responses.RequestsMock) -> None:
-    """Each call logs in again at most once after a 401 (RUN-06)."""
+    """Each call logs in again at most once after a 401."""
     keystone = FakeKeystone(mock_http)
 
     def respond(request: object) -> tuple[int, dict[str, str], str]:

@@ -1,4 +1,4 @@
-"""Reading the login from ``OS_*`` variables and ``clouds.yaml`` (U3, U5)."""
+"""Reading the login from ``OS_*`` variables and ``clouds.yaml``."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_variables_override_the_file(environ: dict[str, str]) -> None:
 
 
 def test_verification_is_turned_off_only_explicitly(environ: dict[str, str]) -> None:
-    """Certificates are verified unless the login has ``verify: false`` or ``OS_INSECURE`` (U12)."""
+    """Certificates are verified unless the login has ``verify: false`` or ``OS_INSECURE``."""
     assert clouds.read({**environ, "OS_CLOUD": "open"}).insecure
     assert clouds.read({"OS_AUTH_URL": "https://k", "OS_INSECURE": "true"}).insecure
     assert not clouds.read({"OS_AUTH_URL": "https://k", "OS_INSECURE": "no"}).insecure

@@ -1,4 +1,4 @@
-"""U5, F6: a login uses the domain ``fuel`` on a Fuel master, unless it names another one."""
+"""A login uses the domain ``fuel`` on a Fuel master, unless it names another one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keystone v2.0, which old Fuel masters run (U5). Current releases dropped it, so it is mocked with ``responses``.
+"""Keystone v2.0, which old Fuel masters run. Current releases dropped it, so it is mocked with ``responses``.
 
 The responses follow Mitaka: status 300 for the version list, the token in the body, and one URL per interface in the
 catalog.

@@ -1,4 +1,4 @@
-"""An approval allows exactly the unsafe changes of one digest, once (F5)."""
+"""An approval allows exactly the unsafe changes of one digest, once."""
 
 from __future__ import annotations
 

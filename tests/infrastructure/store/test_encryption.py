@@ -1,4 +1,4 @@
-"""A database is encrypted in place while it is in use, on SQLite and PostgreSQL (U30)."""
+"""A database is encrypted in place while it is in use, on SQLite and PostgreSQL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U30: after a conversion, the raw files of both databases hold no content and no digest of one."""
+"""After a conversion, the raw files of both databases hold no content and no digest of one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""If the primary is killed under load and the standby is promoted, no acknowledged write is lost or repeated (R2)."""
+"""If the primary is killed under load and the standby is promoted, no acknowledged write is lost or repeated."""
 
 from __future__ import annotations
 

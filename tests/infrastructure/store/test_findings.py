@@ -1,4 +1,4 @@
-"""Findings are stored with their history, on both databases (U29)."""
+"""Findings are stored with their history, on both databases."""
 
 from __future__ import annotations
 

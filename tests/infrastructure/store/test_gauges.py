@@ -1,4 +1,4 @@
-"""The Prometheus gauges of environments (U29)."""
+"""The Prometheus gauges of environments."""
 
 from __future__ import annotations
 

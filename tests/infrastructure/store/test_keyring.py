@@ -1,4 +1,4 @@
-"""The key file, and encryption with its keys (U30)."""
+"""The key file, and encryption with its keys."""
 
 from __future__ import annotations
 

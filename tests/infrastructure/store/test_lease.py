@@ -1,4 +1,4 @@
-"""Masters that share a database run one at a time in each environment (U14), and abandoned leases end (R9)."""
+"""Masters that share a database run one at a time in each environment, and abandoned leases end."""
 
 from __future__ import annotations
 

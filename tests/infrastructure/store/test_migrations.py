@@ -1,4 +1,4 @@
-"""The migrations of both databases create the declared tables (S5).
+"""The migrations of both databases create the declared tables.
 
 Alembic's own comparison overlooks defaults, checks and the conditions of indexes. So the declared tables are created
 directly, and the database describes both results.

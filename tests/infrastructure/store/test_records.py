@@ -1,4 +1,4 @@
-"""Records of documents are stored exactly (U18)."""
+"""Records of documents are stored exactly."""
 
 from __future__ import annotations
 
@@ -114,14 +114,13 @@ LARGE_RECORD = Record(
 
 
 def test_large_values_round_trip_and_are_shared() -> None:
-    """U13."""
     first, second = (decode_record(encode_record(LARGE_RECORD)) for _ in range(2))
     assert first == LARGE_RECORD
     assert first.overridden["nodes"].node_value is second.values_before_edits["nodes",]
 
 
 def test_record_that_is_compressed_in_parts_round_trips() -> None:
-    """U13: only a value that is still large after packing becomes a separate part."""
+    """Only a value that is still large after packing becomes a separate part."""
     value = random.Random(0).randbytes(MIN_LARGE_CHARS).hex()
     record = Record("v", (), overridden={"key": OverriddenKey(value, (value + "x", value, '{"packed":NaN}'))})
     with LargeBlockCache().activate():

@@ -1,4 +1,4 @@
-"""The mark of a removed node hides it from the counts, and deletes nothing (U29)."""
+"""The mark of a removed node hides it from the counts, and deletes nothing."""
 
 from __future__ import annotations
 

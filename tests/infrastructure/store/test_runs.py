@@ -1,4 +1,4 @@
-"""The run journal, and queries on past runs (U14, U17, S8)."""
+"""The run journal, and queries on past runs."""
 
 from __future__ import annotations
 
@@ -169,7 +169,7 @@ def test_old_runs_are_pruned_with_their_nodes_and_reports(
 def test_run_order_ignores_a_clock_that_goes_backward(
     begin_run: BeginRun, run_store: RunStore, clock: ManualClock
 ) -> None:
-    """The next run must see this run's results, whatever the clock says (F5)."""
+    """The next run must see this run's results, whatever the clock says."""
     for number in range(3):
         finish_run(begin_run(f"req-{number}"), f"req-{number}", keep=3)
     clock.sleep(-86400)
@@ -203,7 +203,7 @@ def read_statuses(database: Database, run_store: RunStore) -> dict[str, StatusUp
 def test_data_source_state_reflects_active_dead_and_failed_runs(
     begin_run: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
-    """The state is BUILD during a run, ERROR after a failure or a run that died, and ACTIVE otherwise (S8)."""
+    """The state is BUILD during a run, ERROR after a failure or a run that died, and ACTIVE otherwise."""
     record = Record("v", ("f",))
     for node_id in NODE_IDS:
         RecordStore(store_database, RUN_INFO.source, 5, "req-1").save(node_id, {"astute": record, "globals": record})

@@ -1,4 +1,4 @@
-"""The sync state of each document of each node, derived from the run history (S2, S8)."""
+"""The sync state of each document of each node, derived from the run history."""
 
 from __future__ import annotations
 

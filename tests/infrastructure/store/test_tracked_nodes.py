@@ -1,4 +1,4 @@
-"""The storage of the tracked keys (U34)."""
+"""The storage of the tracked keys."""
 
 from __future__ import annotations
 

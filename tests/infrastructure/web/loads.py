@@ -1,4 +1,4 @@
-"""Hostile loads on a service (R4), for the tests and the benchmark."""
+"""Hostile loads on a service, for the tests and the benchmark."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""R7: a request that could mean two things gets a 400, on every route of both services."""
+"""A request that could mean two things gets a 400, on every route of both services."""
 
 from __future__ import annotations
 

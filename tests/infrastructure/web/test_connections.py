@@ -1,4 +1,4 @@
-"""HTTP connection features: keep-alive, pipelining and 100 Continue (R4)."""
+"""HTTP connection features: keep-alive, pipelining and 100 Continue."""
 
 from __future__ import annotations
 

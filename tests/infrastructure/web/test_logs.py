@@ -1,4 +1,4 @@
-"""Unauthenticated requests cannot fill a log (R5)."""
+"""Unauthenticated requests cannot fill a log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Malformed HTTP gets a 4xx or a closed connection, and nothing reaches the log (R5)."""
+"""Malformed HTTP gets a 4xx or a closed connection, and nothing reaches the log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A flood of requests or a hanging Keystone does not lock out other clients (R4)."""
+"""A flood of requests or a hanging Keystone does not lock out other clients."""
 
 from __future__ import annotations
 

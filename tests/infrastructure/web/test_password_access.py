@@ -1,4 +1,4 @@
-"""U46: a tool sends its Keystone user name and password instead of a token."""
+"""A tool sends its Keystone user name and password instead of a token."""
 
 from __future__ import annotations
 

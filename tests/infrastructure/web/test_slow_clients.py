@@ -1,4 +1,4 @@
-"""Slow, idle and half-finished clients neither block the services nor keep their connections (R4)."""
+"""Slow, idle and half-finished clients neither block the services nor keep their connections."""
 
 from __future__ import annotations
 

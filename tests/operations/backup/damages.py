@@ -1,4 +1,4 @@
-"""Ways in which the files of a state can be damaged (R8)."""
+"""Ways in which the files of a state can be damaged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U18: the backup file format. Only known, verified files are ever extracted."""
+"""The backup file format. Only known, verified files are ever extracted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""R8: each recovery command on each kind of damage. It has its usual result, or fails and names the fix."""
+"""Each recovery command on each kind of damage. It has its usual result, or fails and names the fix."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""R8, U30: a killed restore, backup or dump can be repeated, and leaves no plaintext that nobody knows about."""
+"""A killed restore, backup or dump can be repeated, and leaves no plaintext that nobody knows about."""
 
 from __future__ import annotations
 

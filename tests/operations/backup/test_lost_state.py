@@ -1,4 +1,4 @@
-"""After the state is lost, nothing that only reads stands in the way of the restore, but data does (U18, R8)."""
+"""After the state is lost, nothing that only reads stands in the way of the restore, but data does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U18: backing up a busy installation, restoring it, and moving to a new master."""
+"""Backing up a busy installation, restoring it, and moving to a new master."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def override_nova_debug(cli: CommandLine) -> None:
 def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
-    """U18: a raw override of one node, and a rule for all nodes, including those that are added later."""
+    """A raw override of one node, and a rule for all nodes, including those that are added later."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
     sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
     original = snapshot_contents(nodes_dir)
@@ -129,7 +129,7 @@ def test_backups_taken_during_a_run_can_be_restored(
 def test_override_set_after_backup_does_not_become_the_nodes_value(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
-    """U18: the restored records do not know these overrides, so they look like the node's changes."""
+    """The restored records do not know these overrides, so they look like the node's changes."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
     run_ok(cli, *sync_arguments)
@@ -157,7 +157,7 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
 def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
-    """U18: the restored state has the older rule, while the node's file has both."""
+    """The restored state has the older rule, while the node's file has both."""
     nodes_dir = create_node_trees(tmp_path / "trees", "2")
     sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
     run_ok(cli, *sync_arguments)
@@ -255,7 +255,7 @@ def test_external_database_is_reported_without_password(cli: CommandLine, tmp_pa
 
 @pytest.mark.slow
 def test_sync_with_an_empty_configdb_removes_overrides_only_on_request(cli: CommandLine, tmp_path: Path) -> None:
-    """R8: an emptied or mistyped database looks like a new one."""
+    """An emptied or mistyped database looks like a new one."""
     nodes_dir = create_node_trees(tmp_path / "trees", "2")
     sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
     original = snapshot_contents(nodes_dir)

@@ -1,4 +1,4 @@
-"""The status API over real sockets: its responses and who may see them (S1-S8, T2, T12, T15)."""
+"""The status API over real sockets: its responses and who may see them."""
 
 from __future__ import annotations
 

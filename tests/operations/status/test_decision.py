@@ -1,4 +1,4 @@
-"""What each kind of finding means for the status (S8)."""
+"""What each kind of finding means for the status."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A file is shown as current only if nothing about it awaits a sync or a deployment (U34)."""
+"""A file is shown as current only if nothing about it awaits a sync or a deployment."""
 
 from __future__ import annotations
 

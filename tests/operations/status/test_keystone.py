@@ -1,4 +1,4 @@
-"""Signing in to the pages with a real Keystone, whose roles and token revocation apply (T12)."""
+"""Signing in to the pages with a real Keystone, whose roles and token revocation apply."""
 
 from __future__ import annotations
 

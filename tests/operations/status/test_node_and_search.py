@@ -1,4 +1,4 @@
-"""The page of a node, the search over all nodes, and the navigation (U26)."""
+"""The page of a node, the search over all nodes, and the navigation."""
 
 from __future__ import annotations
 

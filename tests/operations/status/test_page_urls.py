@@ -1,4 +1,4 @@
-"""The URLs of the pages: every link matches its route, and sign-in redirects only to pages (T1)."""
+"""The URLs of the pages: every link matches its route, and sign-in redirects only to pages."""
 
 from __future__ import annotations
 

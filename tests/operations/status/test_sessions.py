@@ -1,4 +1,4 @@
-"""Session cookies, and whom they identify (T12)."""
+"""Session cookies, and whom they identify."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Routine information is summarized, so that it does not hide a problem (U14, U29)."""
+"""Routine information is summarized, so that it does not hide a problem."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_command_for_a_large_group_of_drifted_nodes_does_not_affect_other_nodes(
 
 @pytest.mark.slow
 def test_each_raw_override_shows_its_author(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """U27: all three keys are in one document, and the first change has moved to the archive."""
+    """All three keys are in one document, and the first change has moved to the archive."""
     monkeypatch.setattr(rules, "MAX_HISTORY", 2)
     cli("sync", "--from", create_node_trees(tmp_path / "trees", "1"))
     for author, key in (("ann", "a"), ("bob", "b"), ("eve", "c")):

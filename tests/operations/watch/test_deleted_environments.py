@@ -1,4 +1,4 @@
-"""An environment that was deleted in Fuel is reported until it is forgotten, and is never the default (U29, R8)."""
+"""An environment that was deleted in Fuel is reported until it is forgotten, and is never the default."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A failed or mistyped sync changes neither the default source nor what monitoring reports (U29)."""
+"""A failed or mistyped sync changes neither the default source nor what monitoring reports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U29: findings derived from plans, runs and errors."""
+"""Findings derived from plans, runs and errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""All commands agree about a known node that has been removed or does not respond (U14, U25, U29)."""
+"""All commands agree about a known node that has been removed or does not respond."""
 
 from __future__ import annotations
 

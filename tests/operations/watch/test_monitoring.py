@@ -1,4 +1,4 @@
-"""U29: the shipped alert rules and dashboard are valid for Prometheus and use existing metrics."""
+"""The shipped alert rules and dashboard are valid for Prometheus and use existing metrics."""
 
 from __future__ import annotations
 

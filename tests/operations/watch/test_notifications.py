@@ -1,4 +1,4 @@
-"""U29: each finding is posted to the Fuel UI once, and marked as read when it is resolved."""
+"""Each finding is posted to the Fuel UI once, and marked as read when it is resolved."""
 
 from __future__ import annotations
 

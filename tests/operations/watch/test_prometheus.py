@@ -1,4 +1,4 @@
-"""U29: drift shows in the gauges and alerts of a real Prometheus, on the status page, and in the Fuel UI."""
+"""Drift shows in the gauges and alerts of a real Prometheus, on the status page, and in the Fuel UI."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""U29: what only a later release knows is skipped and kept, so that going back from that release needs no restore."""
+"""What only a later release knows is skipped and kept, so that going back from that release needs no restore."""
 
 from __future__ import annotations
 

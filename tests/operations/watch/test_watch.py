@@ -1,4 +1,4 @@
-"""U29: ``configdb-sync watch`` finds drift, changes nothing, and does not interfere with runs."""
+"""``configdb-sync watch`` finds drift, changes nothing, and does not interfere with runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Fuel's two MCollective agents on an in-memory tree, including the input validation from their DDLs (BUS-19)."""
+"""Fuel's two MCollective agents on an in-memory tree, including the input validation from their DDLs."""
 
 from __future__ import annotations
 

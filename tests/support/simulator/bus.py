@@ -1,4 +1,4 @@
-"""Connects simulated nodes to a real broker, using one connection for all of them (BUS-08, BUS-18)."""
+"""Connects simulated nodes to a real broker, using one connection for all of them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hold a change on all nodes when its rollout starts, and then free one batch at a time (U39).
+"""Hold a change on all nodes when its rollout starts, and then free one batch at a time.
 
 Only the first step is essential for safety. If a later step fails or never runs, all nodes whose batch has not started
 keep their values. ``core.overrides.hold_editor`` lists the events.
@@ -198,7 +198,7 @@ def hold_failed_unverified(
     changes: Mapping[str, UnverifiedChange],
     change_holds: Callable[[HoldRequest], object],
 ) -> Failure | None:
-    """Check the nodes on which Fuel deployed changes outside a rollout (U42).
+    """Check the nodes on which Fuel deployed changes outside a rollout.
 
     If a daemon is down, hold the keys that probably caused the outage and return the failure. Otherwise return None.
     """

@@ -1,4 +1,4 @@
-"""Run a direct batch, which writes service options without Fuel tasks, and roll back failed nodes (U38).
+"""Run a direct batch, which writes service options without Fuel tasks, and roll back failed nodes.
 
 If the process is killed, the next rollout recovers according to the batch state in the journal:
 

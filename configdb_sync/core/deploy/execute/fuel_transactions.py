@@ -1,4 +1,4 @@
-"""Start and monitor Nailgun transactions (deployment runs), and check that starting one is safe (U34).
+"""Start and monitor Nailgun transactions (deployment runs), and check that starting one is safe.
 
 Each request is recorded in the rollout journal before it is sent. If the process dies, the next rollout can therefore
 find the transaction and resume monitoring it.
@@ -246,7 +246,7 @@ class FuelTransactions:
         return min(100 * ended_count // len(runs), 99) if runs else 0
 
     def forget(self, open_batch: OpenBatch, history_id: int) -> None:
-        """Delete a finished transaction from Nailgun's history (U39).
+        """Delete a finished transaction from Nailgun's history.
 
         Changes may have been saved in Fuel but not deployed yet. If the transaction remained in the history, Fuel would
         treat those changes as deployed.

@@ -1,4 +1,4 @@
-"""Restart the services on newly installed nodes, so that they read their overridden options (U38).
+"""Restart the services on newly installed nodes, so that they read their overridden options.
 
 If no Puppet manifest declares an option, Fuel writes it only after starting the service, so a restart is required.
 
@@ -62,7 +62,7 @@ class NewNodeFinisher:
     change_holds: Callable[[HoldRequest], object]
 
     def check_unverified(self, changes: Mapping[str, UnverifiedChange]) -> list[str]:
-        """Check the existing nodes on which Fuel deployed changes outside a rollout (U42).
+        """Check the existing nodes on which Fuel deployed changes outside a rollout.
 
         Returns the IDs of the nodes that responded. If a daemon is crashing or has stopped, this method holds the
         change and raises ``ServiceStoppedError``. No service is restarted.

@@ -1,4 +1,4 @@
-"""Detect deployed service options that a service may no longer be using (U38).
+"""Detect deployed service options that a service may no longer be using.
 
 The ``watch`` and ``deploy`` commands use this module. It detects two cases:
 

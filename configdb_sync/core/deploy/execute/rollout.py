@@ -1,4 +1,4 @@
-"""The context that all rollout steps share, including the report so far (U34). See ``runner`` for the control flow."""
+"""The context that all rollout steps share, including the report so far. See ``runner`` for the control flow."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide whether a rollout may run tasks while Fuel has changes that are saved but not deployed (U34, U39).
+"""Decide whether a rollout may run tasks while Fuel has changes that are saved but not deployed.
 
 Running tasks in this situation has two effects. First, the nodes in the batch receive the saved changes early, which is
 unavoidable. Second, Nailgun records in the transaction history that the tasks have applied the changes, so Fuel's

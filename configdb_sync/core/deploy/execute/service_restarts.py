@@ -1,4 +1,4 @@
-"""Write service options and restart daemons, either after Fuel tasks or instead of them (U34, U37, U38, U40).
+"""Write service options and restart daemons, either after Fuel tasks or instead of them.
 
 Fuel never removes a service option, and writes a new option only after starting the service. A daemon can therefore be
 running with outdated options. This module ensures that every affected daemon is started after the change is written to

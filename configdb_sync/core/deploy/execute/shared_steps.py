@@ -1,4 +1,4 @@
-"""The steps that every batch performs, whether or not it runs Fuel tasks (U37, U38).
+"""The steps that every batch performs, whether or not it runs Fuel tasks.
 
 1. ``take_baseline`` records which services are healthy before anything changes.
 2. ``activate_options`` writes the options and restarts the affected daemons.

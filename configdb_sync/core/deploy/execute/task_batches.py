@@ -1,4 +1,4 @@
-"""Monitor and check a batch that is deployed by Fuel tasks (U34)."""
+"""Monitor and check a batch that is deployed by Fuel tasks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide which nodes to deploy, and divide them into batches (U34, U37, U43). This module performs no I/O."""
+"""Decide which nodes to deploy, and divide them into batches. This module performs no I/O."""
 
 from __future__ import annotations
 

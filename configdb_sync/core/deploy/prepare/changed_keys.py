@@ -1,4 +1,4 @@
-"""Find each node's undeployed changes by comparing the overrides with the deployment tracker (U34, U40).
+"""Find each node's undeployed changes by comparing the overrides with the deployment tracker.
 
 A *rendering* is the result of applying the rules to a node's data. This module does not store anything.
 """
@@ -94,7 +94,7 @@ class ChangeFinder:
         A node without values in ConfigDB is reported as pending, because only a sync can determine its overrides.
 
         Args:
-            options: If given, include the held changes that a rollout with these options would deploy (U39).
+            options: If given, include the held changes that a rollout with these options would deploy.
             with_values: Whether to include the old and new values, which are needed to display a plan.
             use_representatives: Whether to save requests by reading only one of the nodes on which the overrides have
                 the same effect. Use this only for a dry run, because a real rollout must read every node that it

@@ -1,4 +1,4 @@
-"""Decide whether a node's changes can be written directly to its configuration files, without Fuel tasks (U38).
+"""Decide whether a node's changes can be written directly to its configuration files, without Fuel tasks.
 
 A direct write is correct only if the next Fuel deployment would write the same values. Since Fuel 9.2, this is normally
 true: the manifests give priority to the values under the ``configuration`` key, and a final task writes the remaining
@@ -50,7 +50,7 @@ def find_key_obstacle(
     Args:
         desired: The option values that the node's overrides specify.
         restorable: The options that can be restored now that their overrides are removed. Their original values are
-            known, and Fuel has not changed those values since (U40).
+            known, and Fuel has not changed those values since.
     """
     for key in keys:
         name, released = format_key(key.key), key.released_options

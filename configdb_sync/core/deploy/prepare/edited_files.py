@@ -1,4 +1,4 @@
-"""Find manual edits in Hiera files, because a rollout would accept these edits as a side effect (U42).
+"""Find manual edits in Hiera files, because a rollout would accept these edits as a side effect.
 
 A rollout syncs its nodes, and a sync accepts manual edits. This module previews the sync so that the rollout plan can
 list the edits. It does not use the stored findings, because they are only as recent as the last watch cycle.

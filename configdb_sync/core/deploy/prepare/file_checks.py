@@ -1,4 +1,4 @@
-"""Determine which daemons must restart after an option changes, and whether their files allow a restart (U40).
+"""Determine which daemons must restart after an option changes, and whether their files allow a restart.
 
 A daemon is restarted if two conditions hold: it reads the option from the changed file, and it has been running since
 before the change. A daemon can read several files, in which case the last one wins. For example, if

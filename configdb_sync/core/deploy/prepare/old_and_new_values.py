@@ -1,4 +1,4 @@
-"""Compute the old and new values that a rollout plan displays (U40).
+"""Compute the old and new values that a rollout plan displays.
 
 The old value is the value that was last deployed, even if a newer value has been synced since. A *leaf* is a single
 value inside a nested mapping, such as ``rabbit.user``.

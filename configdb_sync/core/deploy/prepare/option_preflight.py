@@ -1,4 +1,4 @@
-"""Run preflight checks of the planned service options on the nodes, before any restart (U38, U40).
+"""Run preflight checks of the planned service options on the nodes, before any restart.
 
 This module queries the nodes, and ``preflight_results`` evaluates their responses.
 """

@@ -1,4 +1,4 @@
-"""Update a rollout plan with the results of the preflight checks on the nodes (U38, U40).
+"""Update a rollout plan with the results of the preflight checks on the nodes.
 
 This module performs no I/O.
 """

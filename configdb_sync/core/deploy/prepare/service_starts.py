@@ -1,4 +1,4 @@
-"""Warn about daemons that are stopped or unhealthy before a rollout starts or restarts them (U37, U43).
+"""Warn about daemons that are stopped or unhealthy before a rollout starts or restarts them.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Changes that disrupt traffic even in a careful rollout, and that the plan must therefore warn about (U37).
+"""Changes that disrupt traffic even in a careful rollout, and that the plan must therefore warn about.
 
 This module performs no I/O.
 """

@@ -1,4 +1,4 @@
-"""Build the warnings that the operator sees before confirming a plan (U34, U37). This module performs no I/O."""
+"""Build the warnings that the operator sees before confirming a plan. This module performs no I/O."""
 
 from __future__ import annotations
 

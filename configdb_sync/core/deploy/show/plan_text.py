@@ -1,4 +1,4 @@
-"""Format a rollout plan as text: changed values, batches, expected interruptions and notes (U34, U40, U42)."""
+"""Format a rollout plan as text: changed values, batches, expected interruptions and notes."""
 
 from __future__ import annotations
 
@@ -274,6 +274,6 @@ def render_omissions(plan: RolloutPlan) -> Iterator[str]:
 
 
 def render_failed_values(failures: Iterable[FailedValue]) -> Iterator[str]:
-    """Yield a line for each value that has failed, which states whether the value is held (U39)."""
+    """Yield a line for each value that has failed, which states whether the value is held."""
     for failure in failures:
         yield f"{'Not held' if failure.unstoppable else 'Held'}: {describe_failure(failure, failure.label)}"

@@ -1,4 +1,4 @@
-"""Format rollout progress and the final report as text (U34). See ``plan_text`` for the plan."""
+"""Format rollout progress and the final report as text. See ``plan_text`` for the plan."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Build the instructions for reverting a rollout that stopped partway (U37). This module performs no I/O.
+"""Build the instructions for reverting a rollout that stopped partway. This module performs no I/O.
 
 Suggesting ``history undo last`` would be unsafe: the last change may affect another key, or may itself be the undo of
 the bad value. The advice is therefore based on the last change to each key that the rollout started to deploy:

@@ -1,4 +1,4 @@
-"""Compare node health before and after a batch, and check the other members of each cluster (U34, U37, U43).
+"""Compare node health before and after a batch, and check the other members of each cluster.
 
 Fuel reports a deployment as successful if all tasks succeed, even if a service is down, so a rollout checks the nodes
 itself. ``fuel.nodes.health`` describes a node as a set of *health items*, such as ``nova-api`` or
@@ -60,7 +60,7 @@ _WITHOUT_BUS = HealthSample(unchecked={"services": "MCollective is required"})
 
 @dataclass(frozen=True)
 class HealthWait:
-    """The progress of a health check (U37). Each set combines the health items of all nodes.
+    """The progress of a health check. Each set combines the health items of all nodes.
 
     Attributes:
         node_ids: The nodes that are still being checked.
@@ -210,13 +210,13 @@ class HealthMonitor:
         The wait for a node ends when all its items are stable, when an item has clearly failed, or after ``timeout``.
 
         Neutron may move a router or DHCP server to another node, or delete it, during the batch. Its absence from the
-        original node is then not a failure (U43).
+        original node is then not a failure.
 
         Args:
             check_interruption: Called regularly during the wait. If it raises ``RolloutInterruptedError``, the items
                 found unhealthy so far are attached to the error.
             applied: The batch whose change has just been applied. The daemons that it restarted must stay up and pass
-                their own probes, even if these are not among the ``expected`` items (U43).
+                their own probes, even if these are not among the ``expected`` items.
 
         Returns:
             The unhealthy items by node ID. The value is a ``NodeError`` if the result says nothing about the change,
@@ -350,7 +350,7 @@ class HealthMonitor:
         journal.replace_stopped(entry, {node_id: items for node_id, items in down.items() if items})
 
     def find_crashed(self, marks: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str] | NodeError]:
-        """Return the daemons that have crashed since Fuel started a deployment outside a rollout (U42).
+        """Return the daemons that have crashed since Fuel started a deployment outside a rollout.
 
         ``marks`` identifies each daemon's process before the deployment, by node ID and daemon name. If the same
         process is still running, the daemon has not crashed. All other daemons are observed with ``find_stopped``,

@@ -1,4 +1,4 @@
-"""Run the operator's ``--check`` command (the *probe*) on the master after each batch (U37)."""
+"""Run the operator's ``--check`` command (the *probe*) on the master after each batch."""
 
 from __future__ import annotations
 

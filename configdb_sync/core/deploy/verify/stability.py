@@ -1,4 +1,4 @@
-"""Evaluate a node's health from a series of timed samples (U37, U43). This module performs no I/O.
+"""Evaluate a node's health from a series of timed samples. This module performs no I/O.
 
 A sample lists the state of each *health item*, such as the ``nova-api`` daemon. A daemon in a crash loop looks healthy
 in most samples. To reveal restarts, the sample also contains an identifier (*mark*) for each healthy item, such as its
@@ -30,7 +30,7 @@ A daemon that crashes on a bad setting runs briefly after each start, and Pacema
 """
 
 SUSPECT_SETTLE_SECONDS = 60.0
-"""How long a daemon that is suspected of crashing must remain healthy to be considered stable (U42).
+"""How long a daemon that is suspected of crashing must remain healthy to be considered stable.
 
 On a busy node, a daemon can run for longer than ``SETTLE_SECONDS`` before it crashes on a bad setting.
 """
@@ -42,7 +42,7 @@ GRACE_SECONDS = 15.0
 """How long a daemon may keep crashing or remain stopped, to allow for dependencies that were restarted too."""
 
 ERROR_SECONDS = 30.0
-"""How long a service may keep reporting an error, such as HTTP 500, while its dependencies are healthy (U43)."""
+"""How long a service may keep reporting an error, such as HTTP 500, while its dependencies are healthy."""
 
 _KINDS_WITH_ERRORS = frozenset({"apache", "api", "bridge", "database", "volume"})
 """The kinds of health item that are unhealthy only after an explicit error.

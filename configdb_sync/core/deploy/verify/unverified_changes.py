@@ -1,4 +1,4 @@
-"""Detect changes that Fuel applies to existing nodes outside a rollout, and check those nodes afterward (U42).
+"""Detect changes that Fuel applies to existing nodes outside a rollout, and check those nodes afterward.
 
 Every Fuel deployment applies all overrides that are not held. A change that reaches a node this way is *unverified*,
 because no rollout has checked it. It is monitored in three steps:

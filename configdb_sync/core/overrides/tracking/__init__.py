@@ -1,4 +1,4 @@
-"""Track whether each overridden key is pending, synced or deployed on each node (U29, U34).
+"""Track whether each overridden key is pending, synced or deployed on each node.
 
 Every key has a separate state on every node::
 
@@ -25,7 +25,7 @@ never by timestamps.
   them after it has started the services.
 - A ``deploy`` batch included the key, and the node passed its checks. For a service option, the daemons must also have
   read the new value, or must have been using it already.
-- The override equals Fuel's value and the node is ready, so no deployment is needed (U40).
+- The override equals Fuel's value and the node is ready, so no deployment is needed.
 
 A deployed key returns to the synced state in these cases:
 

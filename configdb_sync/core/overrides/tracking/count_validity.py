@@ -1,4 +1,4 @@
-"""Detect whether the stored counts of pending, synced and deployed keys are still valid (U29, U34).
+"""Detect whether the stored counts of pending, synced and deployed keys are still valid.
 
 Computing the key states requires reading every node's documents. Syncs and override changes already read the documents
 of the nodes that they affect, so they store the resulting states in the tracker. These states remain valid until a rule

@@ -1,4 +1,4 @@
-"""Find the overrides that a node is using, by value, so that a hold can copy them (U39).
+"""Find the overrides that a node is using, by value, so that a hold can copy them.
 
 The deployment tracker identifies a key's overrides only by a digest. Before a sync writes a node's files, it therefore
 stores the overrides with their digests, as *versions*. A version is deleted when the tracker no longer refers to it.

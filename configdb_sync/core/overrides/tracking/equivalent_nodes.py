@@ -1,4 +1,4 @@
-"""Identify equivalent nodes, which have the same override states and the same plan (U29, U34).
+"""Identify equivalent nodes, which have the same override states and the same plan.
 
 Reading a node from ConfigDB is slow, and most nodes differ only in keys that are not overridden. The deployment tracker
 therefore stores *input digests* for each node, which are hashes of all data that the node's overrides depend on. Nodes

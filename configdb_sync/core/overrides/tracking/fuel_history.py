@@ -1,4 +1,4 @@
-"""Read Nailgun's history to find the tasks and complete deployments that have run on each node (U34)."""
+"""Read Nailgun's history to find the tasks and complete deployments that have run on each node."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ class FuelHistory:
         """Return ``nodes``, updated for the deployments that rewrote Hiera files without running the ``pre`` stage.
 
         This happens if the plugin is disabled, or if an operator runs selected tasks. No stage has then restored the
-        overrides, so their keys are no longer deployed (U48).
+        overrides, so their keys are no longer deployed.
         """
         updated_nodes, next_id = dict(nodes), get_next_id(transactions)
         first_ids = {

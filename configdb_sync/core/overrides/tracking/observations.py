@@ -1,4 +1,4 @@
-"""Describe the overridden keys in a node's files before and after a sync, or after an override change (U34).
+"""Describe the overridden keys in a node's files before and after a sync, or after an override change.
 
 A sync passes these *observations* to the deployment tracker. They cover both current and removed overrides, and contain
 only digests, never values.
@@ -97,7 +97,7 @@ class KeyTracker(Protocol):
         """
 
     def mark_untracked(self, node_ids: Collection[str], /) -> None:
-        """Record that a sync wrote files on these nodes, but could not track their keys (U44)."""
+        """Record that a sync wrote files on these nodes, but could not track their keys."""
 
 
 class ChangedNode(NamedTuple):
@@ -159,7 +159,7 @@ def observe_keys(
         before, after: The contents of the examined files before and after the sync.
         tracked_keys: The keys that are already tracked for the node.
         unknown_keys: The top-level keys that are or were overridden in files that the sync could not examine.
-        list_edited_keys: A function that returns the keys whose base values come from a manual edit (U36). It is only
+        list_edited_keys: A function that returns the keys whose base values come from a manual edit. It is only
             called when needed.
     """
     keys = {*rendering.digests, *tracked_keys}
@@ -202,7 +202,7 @@ def observe_keys(
 def select_restored_keys(
     keys: Collection[KeyObservation], tracked_digests: Mapping[KeyPath, str]
 ) -> tuple[KeyObservation, ...]:
-    """Return the keys that a sync had to write again although their overrides had not changed (U38).
+    """Return the keys that a sync had to write again although their overrides had not changed.
 
     ``tracked_digests`` contains the digests from the previous sync.
     """

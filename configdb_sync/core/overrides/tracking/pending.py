@@ -1,4 +1,4 @@
-"""Determine whether a key is pending, which means that it still has to be synced (U29, U34).
+"""Determine whether a key is pending, which means that it still has to be synced.
 
 ``find_pending_sources`` is the only function that determines this. It compares the effective data with digests of the
 last known file contents. A sync or the ``watch`` command computes these digests with ``digest_files``.
@@ -76,7 +76,7 @@ def locate_pending_keys(rendering: Rendering, keys: Iterable[KeyPath]) -> KeySou
 def forecast_expiries(rendering: Rendering) -> frozenset[ExpiryForecast]:
     """Return the keys that will be pending after a node's next rules expire, if nothing else changes.
 
-    The status uses the result to notice an expiry without reading ConfigDB (S8).
+    The status uses the result to notice an expiry without reading ConfigDB.
     """
     forecasts = set()
     held_keys = {key[0] for key in rendering.held.causes}

@@ -1,4 +1,4 @@
-"""List and count the states of keys and overrides (U29, U34). This module does no I/O."""
+"""List and count the states of keys and overrides. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class DeploymentSummary:
     def list_waiting_names(self, refused_names: Collection[str] = ()) -> list[str]:
         """Return the names of the keys that await ``deploy``. Removed overrides have the suffix "(reverted)".
 
-        ``refused_names`` are omitted. They name the failed raw overrides, which must be removed instead (U39).
+        ``refused_names`` are omitted. They name the failed raw overrides, which must be removed instead.
         """
         return [
             format_key(key) + (" (reverted)" if all(entry.is_removed for entry in entries.values()) else "")

@@ -1,4 +1,4 @@
-"""Report the results of syncs and override changes to the deployment tracker (U34).
+"""Report the results of syncs and override changes to the deployment tracker.
 
 A tracking error never makes the sync or the change fail. Instead, the stored numbers of pending, synced and deployed
 keys are treated as outdated, and are recomputed when they are next needed. See ``count_validity``.
@@ -108,7 +108,7 @@ class SyncTracker:
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
     def save_overrides(self, rendering: Rendering) -> None:
-        """Store the versions of a node's overrides, unless this sync has stored them for another node (U39)."""
+        """Store the versions of a node's overrides, unless this sync has stored them for another node."""
         versions = list_versions(rendering)
         with self._lock:
             new_versions = [version for version in versions if version not in self._saved_versions]

@@ -1,4 +1,4 @@
-"""Count the pending, synced and deployed keys, and recompute the stored counts if they are outdated (U29, U34)."""
+"""Count the pending, synced and deployed keys, and recompute the stored counts if they are outdated."""
 
 from __future__ import annotations
 

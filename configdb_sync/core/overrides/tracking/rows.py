@@ -1,4 +1,4 @@
-"""Convert each node's deployment tracking data to and from a database row (U34).
+"""Convert each node's deployment tracking data to and from a database row.
 
 A row also contains the number of keys in each state.
 

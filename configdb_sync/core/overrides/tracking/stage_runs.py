@@ -1,4 +1,4 @@
-"""Determine whether the plugin's stages actually ran during a Fuel deployment (F10).
+"""Determine whether the plugin's stages actually ran during a Fuel deployment.
 
 Nailgun's history is not reliable for this purpose. Astute, Fuel's task executor, treats the next Puppet run that
 finishes on the master as the result of the stage, even if that run is unrelated. It can therefore report success for a
@@ -58,7 +58,7 @@ class StageRuns:
         return [stage for stage in Stage if stage not in present]
 
     def precedes_reset(self, transactions: Sequence[Transaction]) -> bool:
-        """Return whether the environment is known to have been reset since the last stage ran (U48)."""
+        """Return whether the environment is known to have been reset since the last stage ran."""
         _, deployment_id = self.runs[-1] if self.runs else (None, None)
         if not deployment_id:
             return False

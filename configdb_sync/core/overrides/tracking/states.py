@@ -1,4 +1,4 @@
-"""The states of an overridden key on a node, and the data that is stored to track them (U29, U34).
+"""The states of an overridden key on a node, and the data that is stored to track them.
 
 A *direct batch* is a rollout batch that writes service options to the configuration files without a Fuel deployment. An
 option's *original lines* are its lines in the configuration file before it was first overridden.
@@ -68,7 +68,7 @@ class DeploymentState(StrEnum):
 
 
 class OriginalLines(StrEnum):
-    """Whether a service option's original lines are preserved, or were restored by a rollback (U38).
+    """Whether a service option's original lines are preserved, or were restored by a rollback.
 
     The original lines are the option's lines in the configuration file before it was first overridden. They are tracked
     from the key's first sync until one of these events:
@@ -95,17 +95,17 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         options: The service options under the key.
         dropped_options: Service options that the key no longer sets, but that may still be in a configuration file.
         is_initial: The key sets service options, and was synced during the node's first deployment. That deployment has
-            not finished yet (U38).
+            not finished yet.
         original_lines: The state of the lines that the options had in their configuration files before they were
             overridden. None if Fuel or a rollout may have replaced those lines.
         kept_options: The options that can be reverted from a copy of their original lines, which a rollout saved on the
-            node. The set is cleared when Fuel runs a task on the node, because the copy may then be outdated (U40).
+            node. The set is cleared when Fuel runs a task on the node, because the copy may then be outdated.
         former_digest: The digest that was last deployed. Only used while the key is not deployed.
         read_digests: The digests that Fuel tasks may have read since the key was last deployed. Only used while the key
             is not deployed.
-        fuel_digest: The digest of the value from Fuel. Only set if the override has always equaled that value (U40).
+        fuel_digest: The digest of the value from Fuel. Only set if the override has always equaled that value.
         awaits_agent_tasks: A rollout has written Neutron options for this key. Certain Fuel tasks will therefore
-            restart the Neutron agents the next time that they run (U37).
+            restart the Neutron agents the next time that they run.
         data_sources: The data sources in whose files a sync has changed the key. Empty if they are unknown.
     """
 
@@ -132,12 +132,12 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def used_digests(self) -> frozenset[str]:
-        """The digests of all override values that the node's services may currently be using (U39)."""
+        """The digests of all override values that the node's services may currently be using."""
         return (self.read_digests if self.state.is_outstanding else frozenset()) | {self.deployed_digest}
 
     @property
     def is_unverified(self) -> bool:
-        """Whether Fuel's tasks may have read a change that no rollout has checked on the node (U42)."""
+        """Whether Fuel's tasks may have read a change that no rollout has checked on the node."""
         is_change = self.digest not in {self.deployed_digest, NOT_WRITTEN} and not self.repeats_fuel
         return is_change and self.digest in self.read_digests
 
@@ -200,10 +200,10 @@ class NodeState:
         cause: A noun phrase that describes what shadows or blocks the override.
         winner: The more specific rule or raw override that shadows this override, if any.
         deployment: For a synced override, the reason why it is not considered deployed.
-        may_be_shadowed: The override appears to take effect, but an unread part of the hierarchy may hide it (U33).
-        equals_fuel: The override changes nothing, because the value from Fuel is the same (U36).
+        may_be_shadowed: The override appears to take effect, but an unread part of the hierarchy may hide it.
+        equals_fuel: The override changes nothing, because the value from Fuel is the same.
         hides_list_change: The override replaces an entire list that Fuel has since changed.
-        is_held: A hold keeps the override from the node (U39). JSON output reports this as the state "blocked".
+        is_held: A hold keeps the override from the node. JSON output reports this as the state "blocked".
         has_failed: The override is held because a value failed a rollout check.
     """
 
@@ -291,7 +291,7 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
-    """Return the overridden options that still have their original values in a node's configuration files (U40)."""
+    """Return the overridden options that still have their original values in a node's configuration files."""
     counts = Counter(option for entry in keys for option in entry.options | entry.dropped_options)
     # Exclude an option that two keys set, because the other key may already have changed its value in the file.
     return frozenset(
@@ -303,7 +303,7 @@ def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
 
 
 def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
-    """Return the options that can be reverted from a saved copy of their original lines on the node (U40)."""
+    """Return the options that can be reverted from a saved copy of their original lines on the node."""
     return frozenset(option for entry in keys for option in entry.kept_options)
 
 
@@ -315,7 +315,7 @@ class InputDigest(NamedTuple):
     Attributes:
         key: The overridden key. If it is empty, the digest covers the node data that is common to all keys.
         may_equal_fuel: Whether the override might only repeat the value from Fuel. Nodes with the same digest can then
-            still differ, because the digest does not show whether the base value came from Fuel or a manual edit (U36).
+            still differ, because the digest does not show whether the base value came from Fuel or a manual edit.
     """
 
     key: KeyPath
@@ -324,7 +324,7 @@ class InputDigest(NamedTuple):
 
 
 class ExpiryForecast(NamedTuple):
-    """The keys under a top-level key that will be pending on a node from the time when a rule expires (S8)."""
+    """The keys under a top-level key that will be pending on a node from the time when a rule expires."""
 
     time: datetime
     top_level_key: str
@@ -332,7 +332,7 @@ class ExpiryForecast(NamedTuple):
 
 
 class UnverifiedKey(msgspec.Struct, frozen=True):
-    """A changed key that reached an existing node during a Fuel deployment, without a rollout's checks (U42).
+    """A changed key that reached an existing node during a Fuel deployment, without a rollout's checks.
 
     Attributes:
         digest: See ``KeyDeployment.digest``.
@@ -347,7 +347,7 @@ class UnverifiedKey(msgspec.Struct, frozen=True):
 
 
 class UnverifiedChange(msgspec.Struct, frozen=True):
-    """The data that is needed to detect whether changes made outside a rollout have harmed a node (U42).
+    """The data that is needed to detect whether changes made outside a rollout have harmed a node.
 
     Attributes:
         daemons: The daemons that may read the changed keys. Each name maps to an identifier, such as a process ID, that

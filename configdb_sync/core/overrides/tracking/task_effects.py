@@ -1,4 +1,4 @@
-"""The effects of individual Fuel tasks on already deployed keys and service options (U34, U37)."""
+"""The effects of individual Fuel tasks on already deployed keys and service options."""
 
 from __future__ import annotations
 

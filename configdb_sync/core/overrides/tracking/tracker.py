@@ -1,4 +1,4 @@
-"""Record and query the deployment state of an environment's overridden keys (U34)."""
+"""Record and query the deployment state of an environment's overridden keys."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ class DeploymentTracker:
         self._update_if_changed(inputs, lambda node_id, node: replace(node, inputs=inputs[node_id]))
 
     def record_expiries(self, expiries: Mapping[str, frozenset[ExpiryForecast]]) -> None:
-        """Store the expiry forecasts by node ID (S8)."""
+        """Store the expiry forecasts by node ID."""
         self._update_if_changed(expiries, lambda node_id, node: replace(node, expiries=expiries[node_id]))
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str], now: datetime) -> None:
@@ -264,7 +264,7 @@ class DeploymentTracker:
         return [node_id for node_id, node in self.load().items() if node.is_new]
 
     def list_unverified(self) -> dict[str, UnverifiedChange]:
-        """Return the changes that Fuel applied to already deployed nodes outside of a rollout, by node ID (U42)."""
+        """Return the changes that Fuel applied to already deployed nodes outside of a rollout, by node ID."""
         return {node_id: node.unverified for node_id, node in self.load().items() if node.unverified}
 
     def list_unchecked(self) -> dict[str, UnverifiedChange]:
@@ -299,7 +299,7 @@ class DeploymentTracker:
         )
 
     def mark_untracked(self, node_ids: Collection[str]) -> None:
-        """Make the state of these nodes' keys unknown until their next sync, and discard the stored counts (U44)."""
+        """Make the state of these nodes' keys unknown until their next sync, and discard the stored counts."""
         self.store.save_validity_marker(None)
         self._update(node_ids, lambda _, keys: tuple(map(transitions.mark_untracked, keys)))
 

@@ -1,4 +1,4 @@
-"""The state transitions of a node's overridden keys (U34, U39, F8).
+"""The state transitions of a node's overridden keys.
 
 The package docstring contains the state diagram. Each kind of event has a function:
 

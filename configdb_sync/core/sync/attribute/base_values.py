@@ -1,4 +1,4 @@
-"""Derive the base values of a node's file, which are its contents without overrides (U18).
+"""Derive the base values of a node's file, which are its contents without overrides.
 
 This module performs no I/O.
 """
@@ -164,8 +164,8 @@ def derive_node_values(
     ({'db': {'host': 'b', 'port': 3306}}, [('db', 'port')])
 
     Args:
-        source: The document. A missing file is treated as empty (U23).
-        accept: Whether to trust the node or ConfigDB if it is unknown who wrote a value (U36).
+        source: The document. A missing file is treated as empty.
+        accept: Whether to trust the node or ConfigDB if it is unknown who wrote a value.
         ambiguity_winner: The same choice for the keys in ``source.ambiguous_leaves``. See ``lost_records``.
     """
     file, record, evidence = source.document, source.record, source.evidence

@@ -1,4 +1,4 @@
-"""Determine the base values (the values without overrides) of each of a node's documents (U2, U21)."""
+"""Determine the base values (the values without overrides) of each of a node's documents."""
 
 from __future__ import annotations
 
@@ -41,10 +41,10 @@ def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeVa
     """Return the node's base values by data source, omitting documents that fail to load or must be skipped.
 
     The files that Fuel uploads, such as ``astute.yaml``, are processed first. Tasks generate the other files from them,
-    so their contents help to determine who wrote each value in the other files (U36).
+    so their contents help to determine who wrote each value in the other files.
 
     Raises:
-        AmbiguousError: The node's files contain overrides, but ConfigDB has no data for the node (R8).
+        AmbiguousError: The node's files contain overrides, but ConfigDB has no data for the node.
     """
     context = node.context
     base_paths = {name: path for name, path in paths.items() if path in node.base_documents}
@@ -161,7 +161,7 @@ def _find_writer(node: OpenNode, source: SourceDocument) -> Writer | None:
 def derive_file_values(
     source: SourceDocument, remote: RemoteNode, options: RunOptions, rules: RunRules
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Return a file's base values, together with any notes for the sync plan (U18, U36).
+    """Return a file's base values, together with any notes for the sync plan.
 
     Raises ``AmbiguousError`` if the file contains overrides whose base values have been lost.
     """

@@ -1,4 +1,4 @@
-"""Collect facts from a node's base files that help to determine who wrote a value in a generated file (U36).
+"""Collect facts from a node's base files that help to determine who wrote a value in a generated file.
 
 Base files, such as ``astute.yaml``, come from Fuel. Tasks generate other files, such as ``globals.yaml``, from them.
 """

@@ -1,4 +1,4 @@
-"""Select the sync record for a file, or reconstruct the record if it is lost or outdated (U18, U23, R8).
+"""Select the sync record for a file, or reconstruct the record if it is lost or outdated.
 
 A sync record lists the overrides in a file and the base values that they replaced. If the record is missing, the file's
 marker comment identifies the overridden keys, and ConfigDB supplies their base values. Each key is then classified as

@@ -1,4 +1,4 @@
-"""Upload, keep or undo manual edits of a node's files (U36, F8).
+"""Upload, keep or undo manual edits of a node's files.
 
 For overridden keys, the ``origin`` module distinguishes manual edits from changes made by Fuel. This module does the
 same for all other keys, based on when the change is detected.

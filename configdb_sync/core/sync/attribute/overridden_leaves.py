@@ -1,4 +1,4 @@
-"""Split overridden blocks into individual values (*leaves*), so that a file's base values can be recovered (U18).
+"""Split overridden blocks into individual values (*leaves*), so that a file's base values can be recovered.
 
 ConfigDB overrides whole blocks. If ``rabbit.user`` is overridden, the sync record therefore stores the whole ``rabbit``
 block twice: without overrides, and as the last sync wrote it. This module compares the two versions to find out that

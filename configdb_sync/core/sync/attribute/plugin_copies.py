@@ -1,4 +1,4 @@
-"""Track and update overrides that another plugin has copied into its Hiera file (F8).
+"""Track and update overrides that another plugin has copied into its Hiera file.
 
 Suppose that a rule sets ``storage.size`` to ``big``, and a node is then added. A plugin task on that node looks up
 ``storage`` and writes the result to ``plugins/example.yaml``. That file never had another value, so ``big`` looks like
@@ -94,7 +94,7 @@ def follow_copies(
 
 
 def correct_globals(documents: Mapping[str, NodeValues], rendering: Rendering) -> dict[str, NodeValues]:
-    """Give Fuel's values to the keys that the ``globals`` task has copied from overrides, as base values (U18, U32).
+    """Give Fuel's values to the keys that the ``globals`` task has copied from overrides, as base values.
 
     A copy is kept if Fuel's value is not known, and is then reported once it is stale. It is also kept while only the
     base file is overridden, because the override reaches Puppet through the copy.

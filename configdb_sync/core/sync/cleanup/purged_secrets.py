@@ -1,4 +1,4 @@
-"""Erase secrets from the sync records when a tenant and its data sources are purged (T5).
+"""Erase secrets from the sync records when a tenant and its data sources are purged.
 
 The records cannot simply be deleted, because the next sync needs them to remove the tenant's overrides from the nodes.
 Instead, they are reduced to the overridden keys, without any secrets.

@@ -1,7 +1,7 @@
-"""Find and delete the data that ConfigDB and the state database still hold about removed nodes (R8).
+"""Find and delete the data that ConfigDB and the state database still hold about removed nodes.
 
 A removed node may return with its old files, or move to another environment. The overrides in those files must not be
-mistaken for base values (U18). The sync records of files with overrides are therefore always kept, as are the base
+mistaken for base values. The sync records of files with overrides are therefore always kept, as are the base
 values of the overridden keys. Levels above the node, and other environments, are never modified.
 """
 

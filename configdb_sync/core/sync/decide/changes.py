@@ -1,4 +1,4 @@
-"""Work out the upload and the file change for one document, and add them to the node's plan (F8)."""
+"""Work out the upload and the file change for one document, and add them to the node's plan."""
 
 from __future__ import annotations
 

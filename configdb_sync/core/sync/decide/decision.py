@@ -1,4 +1,4 @@
-"""Pure functions that decide how to sync one document of one node (F8)."""
+"""Pure functions that decide how to sync one document of one node."""
 
 from __future__ import annotations
 

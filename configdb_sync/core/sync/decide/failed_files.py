@@ -1,4 +1,4 @@
-"""Determine whether a file that failed to sync affects any overrides, and therefore the deployment (F8)."""
+"""Determine whether a file that failed to sync affects any overrides, and therefore the deployment."""
 
 from __future__ import annotations
 

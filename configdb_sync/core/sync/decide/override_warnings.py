@@ -1,4 +1,4 @@
-"""Warn about overrides that have expired, have no effect, cause stale values or match no node (U32)."""
+"""Warn about overrides that have expired, have no effect, cause stale values or match no node."""
 
 from __future__ import annotations
 

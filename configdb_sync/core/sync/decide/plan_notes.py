@@ -1,4 +1,4 @@
-"""Add notes about a document to the sync plan, and report values that require the operator's decision (U36)."""
+"""Add notes about a document to the sync plan, and report values that require the operator's decision."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Apply the override rules to a node's base values, and track values that are stale because of overrides (U32)."""
+"""Apply the override rules to a node's base values, and track values that are stale because of overrides."""
 
 from __future__ import annotations
 

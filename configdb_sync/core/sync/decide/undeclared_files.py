@@ -1,4 +1,4 @@
-"""Report files that contain overrides but no longer belong to a data source (U7, F8).
+"""Report files that contain overrides but no longer belong to a data source.
 
 A sync never writes such a file, so its overrides would remain after their rules are changed or removed.
 """

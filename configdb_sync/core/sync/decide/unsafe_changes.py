@@ -1,4 +1,4 @@
-"""Withhold changes that remove too many keys, until the operator approves them (F5, F8, RUN-01)."""
+"""Withhold changes that remove too many keys, until the operator approves them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Load and refresh the override rules that a sync applies (U32)."""
+"""Load and refresh the override rules that a sync applies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rebuild the files that ``node restore`` cannot parse (U36, U42).
+"""Rebuild the files that ``node restore`` cannot parse.
 
 A broken file is replaced in memory with the version from the last sync. The usual steps then undo any uploaded edits
 and apply the current overrides. Finally, the write step backs up the broken file on the node and overwrites it.

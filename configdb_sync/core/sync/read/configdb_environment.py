@@ -1,4 +1,4 @@
-"""Read an environment's levels and data sources from ConfigDB, and create any that are missing (U6, U31).
+"""Read an environment's levels and data sources from ConfigDB, and create any that are missing.
 
 The *bookkeeping* data source is reserved for configdb-sync's metadata. The *home tenant* is the tenant that becomes the
 owner of the environment's new data sources. These data sources are grouped in a ConfigDB component called the *home
@@ -277,7 +277,7 @@ class RemoteEnvironment:
         """Return whether ConfigDB might have documents at a level path. If not, the caller can skip reading them.
 
         An environment that this sync has just created is assumed to be empty. If another client has already written to
-        it, the sync detects the write when it verifies the effective data (U20).
+        it, the sync detects the write when it verifies the effective data.
         """
         return self.has_levels(levels) and not self._is_newly_created
 

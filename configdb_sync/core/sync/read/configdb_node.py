@@ -170,7 +170,7 @@ class RemoteNode:
         """Verify that the fetched values match their ETags. Call this before making any changes.
 
         The fetched values can be used to determine the node's base values. A stale response could therefore cause an
-        override to be uploaded as a base value, or a value to be lost (R8, U18).
+        override to be uploaded as a base value, or a value to be lost.
 
         Raises:
             StaleResponseError: A document does not match its ETag.

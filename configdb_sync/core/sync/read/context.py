@@ -48,7 +48,7 @@ class RunInputs:
         load_nailgun_data: Returns the data that Nailgun would deploy to a node. The result is empty if Nailgun is not
             configured, and None if the request fails.
         deployments: Shows which files Fuel's tasks have written. If it is None, only a stage can recognize these files.
-        optional_steps: Guards the work that Puppet does not depend on (U44).
+        optional_steps: Guards the work that Puppet does not depend on.
     """
 
     client: ConfigDBClient

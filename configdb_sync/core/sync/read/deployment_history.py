@@ -1,4 +1,4 @@
-"""Determine whether a Fuel task wrote a file that no stage has attributed to Fuel (U36).
+"""Determine whether a Fuel task wrote a file that no stage has attributed to Fuel.
 
 A deployment can be stopped or fail at any point, so the stage that expects a task's files may never run. Operators
 also tend to edit files right after a failed deployment. Two kinds of evidence distinguish these changes:

@@ -1,6 +1,6 @@
-"""Upload Nailgun's deployment data instead of the nodes' files (U21).
+"""Upload Nailgun's deployment data instead of the nodes' files.
 
-Such an upload writes nothing to the nodes, and does not change the sync records (U18). See ``docs/design/sync.md``.
+Such an upload writes nothing to the nodes, and does not change the sync records. See ``docs/design/sync.md``.
 
 Fuel 10 (Newton) uses two base files, ``node.yaml`` and ``cluster.yaml``, but Nailgun returns one merged mapping per
 node, which must be split again. If the files have been synced before, each key remains in its previous data source.

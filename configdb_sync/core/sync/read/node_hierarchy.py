@@ -1,4 +1,4 @@
-"""Record a node's Hiera hierarchy, so that lookups can warn about files missing from ConfigDB (U24, U33)."""
+"""Record a node's Hiera hierarchy, so that lookups can warn about files missing from ConfigDB."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Identify a node from its base files (U4), and determine its levels and data sources (U7).
+"""Identify a node from its base files, and determine its levels and data sources.
 
-A sync must never write an override that changes a node's identity, such as its ``uid`` (U18). Later syncs would reject
+A sync must never write an override that changes a node's identity, such as its ``uid``. Later syncs would reject
 the node, so the override could never be removed.
 """
 

@@ -30,7 +30,7 @@ _ORIGIN_TEXTS = {
 
 
 def log_attribution(node: OpenNode, node_values: NodeValues) -> None:
-    """Log how a file has changed since the last sync, and who the change is attributed to (U36)."""
+    """Log how a file has changed since the last sync, and who the change is attributed to."""
     if not LOG.isEnabledFor(logging.DEBUG) or not node.supports_writes:
         return
     source = node_values.source

@@ -1,4 +1,4 @@
-"""Render plans and reports as Markdown, for example for a ticket (U20).
+"""Render plans and reports as Markdown, for example for a ticket.
 
 All untrusted text is placed in code spans, which CommonMark and GitHub display literally. As a result, a key,
 value or file name cannot inject HTML, a link, a mention or a heading.

@@ -1,4 +1,4 @@
-"""The sync report, and the rules that derive an exit code from it (U14)."""
+"""The sync report, and the rules that derive an exit code from it."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class NodeReport:
 
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
-        """The node's problems that count as failures. If there are none, the node has every active override (F8).
+        """The node's problems that count as failures. If there are none, the node has every active override.
 
         A ``DecisionRequiredError`` is not a failure, because it only asks the operator to resolve a difference between
         a file and ConfigDB.
@@ -105,9 +105,9 @@ class Report(NoTruthValue):
         missing_ids, removed_ids, default_source: See ``Plan``. A missing node is not treated as a failure, because it
             may have been removed.
         deployment: The deployment state of the overridden keys. Set after a ``post`` stage, and after a manual sync
-            that changed overridden keys (U34).
+            that changed overridden keys.
         internal_errors: The unexpected exceptions in optional steps, such as tracking, by step. They affect neither the
-            files nor the exit code (U44).
+            files nor the exit code.
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"
@@ -140,7 +140,7 @@ class Report(NoTruthValue):
 
     @property
     def refused_names(self) -> set[str]:
-        """The keys of the failed raw overrides that a sync cannot block, and that ``deploy`` refuses (U39)."""
+        """The keys of the failed raw overrides that a sync cannot block, and that ``deploy`` refuses."""
         warnings = (warning for node in self.nodes for warning in node.plan.warnings)
         return {format_key(entry.key) for entry in warnings if entry.kind is WarningKind.FAILED and entry.data_source}
 
@@ -219,7 +219,7 @@ class Report(NoTruthValue):
         """The result that is stored in the run history and used for alerts.
 
         If the operator must resolve a difference between a file and ConfigDB, the sync is not treated as failed. The
-        difference is reported as a finding instead (F8).
+        difference is reported as a finding instead.
         """
         return self._get_exit_code(self.failures)
 

@@ -1,4 +1,4 @@
-"""The JSON form of plans and reports (U14, U20). Unlike the text form, it includes every node and change."""
+"""The JSON form of plans and reports. Unlike the text form, it includes every node and change."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Collect the node reports during a sync, and define the interface for progress listeners (U14)."""
+"""Collect the node reports during a sync, and define the interface for progress listeners."""
 
 from __future__ import annotations
 

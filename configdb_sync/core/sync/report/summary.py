@@ -1,4 +1,4 @@
-"""Summarize a plan by grouping the changes that several nodes have in common (U20)."""
+"""Summarize a plan by grouping the changes that several nodes have in common."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Render plans and reports as plain text, without secrets (U14, U20, U34)."""
+"""Render plans and reports as plain text, without secrets."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """Apply one node's plan: upload the values, store the overrides, verify the result, and write the files.
 
-A file is written only if ConfigDB's effective data matches the prediction in the plan (U10, U20, R8).
+A file is written only if ConfigDB's effective data matches the prediction in the plan.
 
-This step also saves the sync records (U36), the rendered rules (U32) and the Hiera hierarchy (U24), and collects the
-data for deployment tracking (U34) and for skipping unchanged nodes (U13).
+This step also saves the sync records, the rendered rules and the Hiera hierarchy, and collects the
+data for deployment tracking and for skipping unchanged nodes.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ class NodeApplier:
         }
 
     def create_data_sources(self) -> None:
-        """Create the environment and the node's data sources in ConfigDB, unless they exist (U6)."""
+        """Create the environment and the node's data sources in ConfigDB, unless they exist."""
         if not self.active or (self.context.remote.exists and not self.changes):
             return
         try:
@@ -128,7 +128,7 @@ class NodeApplier:
             self._fail_documents(error, list(self.active))
 
     def upload_values(self) -> None:
-        """Upload the values that changed (U9)."""
+        """Upload the values that changed."""
         if not self.active:
             return
         try:

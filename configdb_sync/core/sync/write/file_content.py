@@ -98,7 +98,7 @@ def find_inherited_marks(
     """Return the original Ruby types of the blocks copied into this file, by top-level key.
 
     Applying a rule can copy a block from another file. The values in the copy must keep their types. For example,
-    Puppet's ``:undef`` symbol must not become a string (U19).
+    Puppet's ``:undef`` symbol must not become a string.
     """
     marks: dict[str, Json] = {}
     if rendering is None or decision.file_action is FileAction.NONE:

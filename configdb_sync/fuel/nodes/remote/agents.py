@@ -1,4 +1,4 @@
-"""Wrappers for the two MCollective agents that every Fuel node has (U8, BUS-19)."""
+"""Wrappers for the two MCollective agents that every Fuel node has."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def _to_bytes(value: object) -> bytes:
 
 
 def check_upload_path(path: str) -> None:
-    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (BUS-19)."""
+    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path``."""
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
             "cannot be written: the path is too long for MCollective; the directory path is limited to"
@@ -139,7 +139,7 @@ def check_upload_path(path: str) -> None:
 
 
 def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
-    """Compress and encode ``content`` for uploading, and split it into parts (U13, BUS-19).
+    """Compress and encode ``content`` for uploading, and split it into parts.
 
     The result maps each part's file name to its base64-encoded gzip data. Base64 is used because the ``uploadfile``
     agent is designed for text: it can reject binary content, and the MCollective daemon logs every binary byte as an

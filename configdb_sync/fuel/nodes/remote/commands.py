@@ -1,4 +1,4 @@
-"""Builds the shell commands that run on nodes, using the files in the ``scripts`` directory (U8, U10).
+"""Builds the shell commands that run on nodes, using the files in the ``scripts`` directory.
 
 The commands require only tools that Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils and gzip.
 Every command runs under ``timeout``, because the MCollective agent does not kill a command that times out. Commands

@@ -1,4 +1,4 @@
-"""Package the Python programs in ``scripts`` to run on nodes, and parse their replies (U38, U40).
+"""Package the Python programs in ``scripts`` to run on nodes, and parse their replies.
 
 The programs use the oslo.config library and the services that are installed on the node. They are passed on the command
 line and are never written to the node's disk. This module does not communicate with nodes itself.
@@ -64,7 +64,7 @@ def _build_program(names: tuple[str, ...], statement: str) -> str:
 
 
 def build_node_layout() -> dict[str, Any]:
-    """Return the service names and system paths that ``daemons.py`` uses to find daemons on a node (U41).
+    """Return the service names and system paths that ``daemons.py`` uses to find daemons on a node.
 
     ``daemons.py`` recognizes most programs by their prefix: ``nova-api`` belongs to the ``nova`` service. The
     ``services`` entry maps each service to the programs that belong to it but lack its prefix. The remaining entries
@@ -85,7 +85,7 @@ def build_node_layout() -> dict[str, Any]:
 
 
 def build_daemons_arguments() -> list[str]:
-    """Return the first arguments for ``health.sh`` and ``restart.sh`` (U41).
+    """Return the first arguments for ``health.sh`` and ``restart.sh``.
 
     The arguments contain the ``daemons.py`` program and the result of ``build_node_layout``.
     """
@@ -93,7 +93,7 @@ def build_daemons_arguments() -> list[str]:
 
 
 def build_probes_program() -> str:
-    """Return the ``probes.py`` program, encoded as an argument for ``health.sh`` (U43)."""
+    """Return the ``probes.py`` program, encoded as an argument for ``health.sh``."""
     return _build_program(("texts", "safe_files", "ini_file", "daemons", "read_files", "probes"), "module.main()")
 
 

@@ -1,4 +1,4 @@
-"""Replaces, creates and removes a file on a node over MCollective (FILE-01, FILE-02, FILE-04, FILE-05).
+"""Replaces, creates and removes a file on a node over MCollective.
 
 The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. The
 content is uploaded in compressed form. A second command unpacks the content, verifies its digest, and checks that the

@@ -215,7 +215,7 @@ def format_state(state: str, deployments: Iterable[DeploymentState | None] = ())
 
 
 def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput]]:
-    """Group the problems that differ only in where they occurred (U14)."""
+    """Group the problems that differ only in where they occurred."""
     problems_by_cause = defaultdict(list)
     for problem in problems:
         problems_by_cause[identify_cause(problem.message, problem.hint)].append(problem)

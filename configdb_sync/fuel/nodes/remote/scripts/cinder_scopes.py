@@ -1,4 +1,4 @@
-"""Determine which sections the installed Cinder reads each option from (U38). This module runs on a node.
+"""Determine which sections the installed Cinder reads each option from. This module runs on a node.
 
 Up to Ocata, Cinder lists driver options under ``DEFAULT``, although each backend reads them only from its own section.
 The option declarations do not distinguish driver options from other options, so this module searches Cinder's source

@@ -1,4 +1,4 @@
-"""Identify the processes that are OpenStack daemons (U41). This module runs on a node, under Python 2.7 or 3.
+"""Identify the processes that are OpenStack daemons. This module runs on a node, under Python 2.7 or 3.
 
 A command line cannot be trusted, because any user can start a process with any name and arguments. A process is treated
 as a daemon only if it has both a supervisor and the expected owner:

@@ -1,4 +1,4 @@
-"""Look up and validate the options of an installed service (U38). This module runs on a node, under Python 2.7 or 3.
+"""Look up and validate the options of an installed service. This module runs on a node, under Python 2.7 or 3.
 
 ``fuel/nodes/option_definitions.py`` documents the requests and replies. Replies never include option values from a
 request or a configuration file.
@@ -282,7 +282,7 @@ def find_fault(catalog, line):
 
 
 def lint(request):
-    """Return a ``RejectedLine`` for each invalid value in the daemons' configuration files (U40)."""
+    """Return a ``RejectedLine`` for each invalid value in the daemons' configuration files."""
     catalog, rejected = OptionCatalog(), []
     catalog.load(request["project"])
     for paths in request["readers"]:

@@ -1,4 +1,4 @@
-"""Edit, back up and restore service configuration files (U40). This module runs on a node.
+"""Edit, back up and restore service configuration files. This module runs on a node.
 
 A file is always replaced as a whole. The new content is first parsed with oslo.config, to verify that only the intended
 options have changed. ``fuel/nodes/service_files.py`` documents the requests.

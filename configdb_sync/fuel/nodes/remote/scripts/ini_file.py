@@ -1,4 +1,4 @@
-"""Parse a service configuration file with the node's oslo.config (U40).
+"""Parse a service configuration file with the node's oslo.config.
 
 This module runs on a node, under Python 2.7 or 3. It uses native strings throughout, so a file's bytes are preserved
 regardless of its encoding.

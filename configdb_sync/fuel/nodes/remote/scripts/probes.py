@@ -1,4 +1,4 @@
-"""Readiness probes, which verify that a node's running services actually work (U41, U43).
+"""Readiness probes, which verify that a node's running services actually work.
 
 This module runs on a node, under Python 2.7 or 3. Each probe is called by a ``health-NAME.sh`` script. The probes do
 not change anything or log in to OpenStack. ``docs/design/readiness.md`` explains their design.

@@ -1,4 +1,4 @@
-"""Read options from service configuration files, and find the daemons that use those files (U40).
+"""Read options from service configuration files, and find the daemons that use those files.
 
 This module runs on a node. ``fuel/nodes/service_files.py`` documents the request and the reply.
 """

@@ -1,4 +1,4 @@
-"""Open service configuration files as root, with protection against symlink attacks (U41).
+"""Open service configuration files as root, with protection against symlink attacks.
 
 This module runs on a node. A service user such as ``nova`` may own ``/etc/nova``, and could replace ``nova.conf`` with
 a link to trick root into reading or overwriting another file. Each path is therefore resolved only once, and all later

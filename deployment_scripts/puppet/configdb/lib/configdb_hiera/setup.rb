@@ -2,8 +2,7 @@
 %w[hiera_yaml node installation].each { |name| require File.expand_path("../setup/#{name}", __FILE__) }
 
 module ConfigdbHiera
-  # The `hiera_backend on|off` command, which the plugin's tasks run on a node. Its last line reports the outcome
-  # (F7).
+  # The `hiera_backend on|off` command, which the plugin's tasks run on a node. Its last line reports the outcome.
   module Setup
     DATADIR = '/etc/hiera'
     USAGE = 'usage: hiera_backend on|off [--root DIRECTORY]'
