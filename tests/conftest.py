@@ -71,7 +71,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(skips.SkipPolicy(rules, skips.detect_conditions(), strict=strict), "skips")
 
 
-class Scheduler(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
+class Scheduler(LoadFileScheduling):
     """Sends each file to one worker, and all files of one of the ``WORKER_GROUPS`` to the same one."""
 
     def _split_scope(self, nodeid: str) -> str:

@@ -172,7 +172,7 @@ def test_running_server_keeps_working_during_key_rotation(
 
         def send(method: str, **body: object) -> requests.Response:
             path = "/environments/5/nodes/2/resources/globals/overrides"
-            return requests.request(method, url + path, headers=headers, timeout=20, **body)  # type: ignore[arg-type]
+            return requests.request(method, url + path, headers=headers, timeout=20, **body)
 
         assert send("PUT", json={"a": 1}).status_code == 204
         run_ok(encrypted_cli, "admin", "encryption", "add-key")

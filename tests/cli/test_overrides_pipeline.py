@@ -29,7 +29,7 @@ def load_pipeline() -> dict[str, Any]:
     """Return the document's ``.gitlab-ci.yml``."""
     blocks = re.findall(r"^```yaml\n(.*?)^```$", DOCUMENT.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
     (pipeline,) = [content for block in blocks if "script" in block and (content := yaml.safe_load(block))]
-    return pipeline  # type: ignore[no-any-return]
+    return pipeline
 
 
 def is_condition_true(condition: str, variables: dict[str, str]) -> bool:

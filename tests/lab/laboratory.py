@@ -54,7 +54,7 @@ class Laboratory:
             signer=Signer("master", self.psk.encode()),
             limits=BusLimits(connect_timeout=5, attempts=2),
         )
-        return replace(settings, **changes)  # type: ignore[arg-type]
+        return replace(settings, **changes)
 
     def reset(self) -> None:
         """Restart any stopped processes and empty the nodes' directories."""

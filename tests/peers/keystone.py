@@ -301,7 +301,7 @@ def _serve(port: int, *certificate_and_key: str) -> None:
 
     # Collecting garbage would take a fifth of the time that Keystone needs to start.
     gc.disable()
-    from keystone.wsgi.api import application  # type: ignore[import-not-found]
+    from keystone.wsgi.api import application
 
     gc.freeze()
     gc.enable()

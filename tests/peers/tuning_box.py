@@ -73,10 +73,10 @@ def _wait_until_ready(server: subprocess.Popen[bytes], url: str) -> None:
 
 def _serve(database_url: str, port: int, prefix: str) -> None:
     import sqlalchemy
-    from tuning_box import app as tuning_box_app  # type: ignore[import-not-found]
+    from tuning_box import app as tuning_box_app
     from tuning_box import db
     from werkzeug.serving import run_simple
-    from werkzeug.wsgi import DispatcherMiddleware  # type: ignore[attr-defined]
+    from werkzeug.wsgi import DispatcherMiddleware
 
     app = tuning_box_app.build_app()
     app.config["SQLALCHEMY_DATABASE_URI"] = database_url
@@ -105,7 +105,7 @@ def _disable_fsync(connection: sqlite3.Connection, _record: object) -> None:
 
 
 def _respond_not_found(start_response: object) -> list[bytes]:
-    start_response("404 Not Found", [("Content-Type", "text/html")])  # type: ignore[operator]
+    start_response("404 Not Found", [("Content-Type", "text/html")])
     return [b"<html>outside of the mount</html>"]
 
 

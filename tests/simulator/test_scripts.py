@@ -152,12 +152,10 @@ def test_simulator_writes_files_like_a_real_shell(steps: list[tuple[str, str, by
             }.get(action)
             if action == "remove":
                 if expected is not None:
-                    trees.run_and_compare(lambda nodes, file=expected: nodes.remove("46", file))  # type: ignore[misc]
+                    trees.run_and_compare(lambda nodes, file=expected: nodes.remove("46", file))
             else:
                 trees.run_and_compare(
-                    lambda nodes, path=path, content=content, file=expected: nodes.write(  # type: ignore[misc]
-                        "46", path, content, file
-                    )
+                    lambda nodes, path=path, content=content, file=expected: nodes.write("46", path, content, file)
                 )
         trees.run_and_compare(read_files)
 
@@ -268,7 +266,7 @@ def test_role_file_is_written_only_if_astute_yaml_links_to_it(tmp_path: Path) ->
     trees = TreePair(node)
     for path in ("astute.yaml", "other.yaml"):
         trees.run_and_compare(
-            lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path))  # type: ignore[misc]
+            lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path))
         )
     assert (node / "etc/primary-controller.yaml").read_text() == "debug: true\n"
     assert (node / "etc/other.yaml").read_text() == "uid: '46'\n"

@@ -581,8 +581,8 @@ def serve_redirects(target_url: str, requests: list[tuple[str, str | None]], sta
 @contextlib.contextmanager
 def run_wsgi_server(application: Any, context: ssl.SSLContext | None) -> Iterator[int]:
     server = make_server("127.0.0.1", 0, application, threaded=True, ssl_context=context, request_handler=None)
-    server.log = lambda *_: None  # type: ignore[method-assign]
-    server.handle_error = lambda *_: None  # type: ignore[method-assign]
+    server.log = lambda *_: None
+    server.handle_error = lambda *_: None
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True)
     thread.start()
     try:

@@ -24,4 +24,4 @@ def run_slow_machine(
         report_multiple_bugs=False,
         suppress_health_check=list(HealthCheck),
     )
-    run_state_machine_as_test(create_machine, settings=options)  # type: ignore[arg-type]
+    run_state_machine_as_test(create_machine, settings=options)

@@ -6,7 +6,7 @@ import json
 from functools import cache
 from typing import Any
 
-from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
+from jsonschema import Draft202012Validator
 
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.web.requests import parse_target

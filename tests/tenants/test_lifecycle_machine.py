@@ -363,7 +363,7 @@ def run_state_machine(client: RegistryClient, examples: int) -> None:
     options = settings(
         max_examples=examples, stateful_step_count=30, deadline=None, suppress_health_check=list(HealthCheck)
     )
-    run_state_machine_as_test(lambda: TenantLifecycle(client), settings=options)  # type: ignore[arg-type]
+    run_state_machine_as_test(lambda: TenantLifecycle(client), settings=options)
 
 
 @pytest.mark.parametrize(

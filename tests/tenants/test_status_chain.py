@@ -114,7 +114,7 @@ def test_unchanged_status_is_not_written(registry: Registry) -> None:
 def test_new_environment_status_increases_the_tenants_version(registry: Registry) -> None:
     """A tenant's ETag is computed from its version, and its representation lists its environments."""
     driver = RecordingDriver()
-    driver.get_environment_status = lambda context: context.with_status(Status.ERROR)  # type: ignore[method-assign]
+    driver.get_environment_status = lambda context: context.with_status(Status.ERROR)
     old_version = registry.get_tenant("a").version
     assert create_chain(registry, driver).refresh(ResourcePath("a", 1))
     assert registry.locate(ResourcePath("a", 1)).holding.status is Status.ERROR

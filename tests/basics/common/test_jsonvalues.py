@@ -117,9 +117,8 @@ def test_types_are_compared_next_to_a_shared_container(other: Any, is_equal: boo
     assert is_json_equal([shared, 1], [shared, other]) is is_equal
 
 
-def test_mypy_rejects_a_set() -> None:
-    """If mypy accepted the set, it would report the comments below as unused."""
+def test_set_is_rejected_because_its_order_would_change_the_digest() -> None:
     with pytest.raises(TypeError):
-        hash_value([frozenset()])  # type: ignore[list-item]
+        hash_value([frozenset()])
     with pytest.raises(TypeError):
-        compute_digest([frozenset()])  # type: ignore[list-item]
+        compute_digest([frozenset()])

@@ -71,7 +71,7 @@ PARSERS: dict[str, tuple[Callable[[Path], object], tuple[str, ...]]] = {
     "hiera.yaml": (lambda path: hierarchy.parse(path.read_bytes()), (BLOCK, "backends: [yaml, {password: SECRET}]")),
     "assignment": (lambda path: Untyped(read_text(path)).parse(), ("SECRET", "{password: SECRET}")),
     **{
-        f"{name} value": (lambda path, name=name: typed.parse_value(read_text(path), name), ("SECRET",))  # type: ignore[misc]
+        f"{name} value": (lambda path, name=name: typed.parse_value(read_text(path), name), ("SECRET",))
         for name in typed.TYPES
     },
     "dump": (lambda path: dump._read_file(path, ColumnCipher("a dump"), dump.DumpEntry), ('{"levels": "SECRET"}',)),

@@ -72,8 +72,8 @@ def serve_configdb(
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*tls)
     server = make_server("127.0.0.1", 0, check_token, threaded=True, ssl_context=context)
-    server.log = lambda *_: None  # type: ignore[method-assign]
-    server.handle_error = lambda *_: None  # type: ignore[method-assign]
+    server.log = lambda *_: None
+    server.handle_error = lambda *_: None
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
     thread.start()
     try:

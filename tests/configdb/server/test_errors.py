@@ -112,7 +112,7 @@ def send_wsgi_request(api: Api, **environ: Any) -> TestResponse:
     full_environ = EnvironBuilder(method="PUT", path=VALUES, content_type=JSON).get_environ()
     full_environ.update(environ)
     body, status, headers = run_wsgi_app(api.application, full_environ)
-    return TestResponse(body, status, headers, request=None)  # type: ignore[arg-type]
+    return TestResponse(body, status, headers, request=None)
 
 
 def test_truncated_and_oversized_bodies_are_rejected(limited_server: Api) -> None:

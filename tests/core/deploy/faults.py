@@ -15,7 +15,7 @@ def interrupt(fuel: FuelCloud, **options: bool) -> None:
     """Interrupt a rollout while its first transaction is held at a task on the nodes."""
     fuel.engine.hold_at = "logging"
     with pytest.raises(KeyboardInterrupt):
-        fuel.env.deploy(listener=Interrupter(), **options)  # type: ignore[arg-type]
+        fuel.env.deploy(listener=Interrupter(), **options)
     fuel.engine.hold_at = None
 
 

@@ -305,7 +305,7 @@ def test_ready_transaction_that_dropped_a_node_is_a_failure(
 
     def start_without_node(request: object) -> object:
         computes.nailgun.get_node("2")["online"] = False
-        reply = start_tasks(request)  # type: ignore[arg-type]
+        reply = start_tasks(request)
         computes.nailgun.get_node("2")["online"] = True
         return reply
 

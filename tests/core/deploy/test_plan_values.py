@@ -71,7 +71,7 @@ class TestOldValue:
         computes.override("workers", 4, "1")
         computes.deploy()
         computes.override("workers", 5, "1")
-        computes.view.history.clear()  # type: ignore[attr-defined]
+        computes.view.history.clear()
         assert read_section(computes.plan()) == "~ workers: 4 -> 5 (node 1)"
 
     def test_is_unknown_if_tasks_may_have_used_another_value(self, computes: MemoryCloud) -> None:
@@ -101,7 +101,7 @@ class TestOldValue:
     def test_is_that_of_the_only_file_that_changes(self, computes: MemoryCloud) -> None:
         computes.set_fuel_values("1", "class/nova", workers=3)
         computes.override("workers", 4, "1")
-        rules = computes.view.rules  # type: ignore[attr-defined]
+        rules = computes.view.rules
         rules.update({place: replace(rule, data_source="class/nova") for place, rule in rules.items()})
         assert read_section(computes.plan()) == "~ workers: 3 -> 4 (node 1)"
 

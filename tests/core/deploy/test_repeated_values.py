@@ -100,7 +100,7 @@ def test_leaf_inside_a_deployed_mapping_needs_a_batch_if_it_changes_that(
 )
 def test_key_with_a_trace_of_an_earlier_override_needs_a_batch(computes: MemoryCloud, ledger_fields: Any) -> None:
     computes.set_fuel_values("1", "globals", workers=FUEL_WORKERS, workers_max=8)
-    nodes = computes.view.data  # type: ignore[attr-defined]
+    nodes = computes.view.data
     nodes["1"] = replace(nodes["1"], ledger=replace(nodes["1"].ledger, **ledger_fields))
     computes.override("workers", FUEL_WORKERS, "1")
     assert list_due(computes) == {"workers"}

@@ -47,7 +47,7 @@ def build_change(revision: int = 1, **fields: Any) -> Change:
 
 
 def build_block(source: str, key: str, value: object = 1) -> BlockChange:
-    return BlockChange(source, (), "overrides", key, "", compute_digest(value))  # type: ignore[arg-type]
+    return BlockChange(source, (), "overrides", key, "", compute_digest(value))
 
 
 def record(storage: OverrideStorage, count: int = 1, **fields: Any) -> None:

@@ -15,7 +15,7 @@ from typing import Any, get_args, get_type_hints
 import msgspec
 import pytest
 import yaml
-from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
+from jsonschema import Draft202012Validator
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode

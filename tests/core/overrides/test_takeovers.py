@@ -95,7 +95,7 @@ def test_node_page_never_shows_a_change_between_equal_values(cloud: Cloud) -> No
         {"duration": "1h"},
         {"duration": "2h"},
     ):
-        cloud.env.overrides.set("workers", 4, node=2, **options)  # type: ignore[arg-type]
+        cloud.env.overrides.set("workers", 4, node=2, **options)
     changes = list_node_changes(cloud)
     assert len(changes) == 4
     assert all(before != after for before, after in changes)

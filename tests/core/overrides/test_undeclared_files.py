@@ -20,7 +20,7 @@ def declare(cloud: Cloud, *entries: str, in_fuel: bool = False) -> None:
     if in_fuel:
         cloud.rewrite(1, "astute", **{"configdb-sync": {"metadata": {"data_sources": list(entries)}}})
     else:
-        cloud.settings["data_sources"] = [*DEFAULT_SETTINGS["data_sources"], *entries]  # type: ignore[misc]
+        cloud.settings["data_sources"] = [*DEFAULT_SETTINGS["data_sources"], *entries]
 
 
 def override_site(cloud: Cloud, entry: str = "site", *, in_fuel: bool = False) -> bytes:

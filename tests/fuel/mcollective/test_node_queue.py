@@ -92,7 +92,7 @@ def test_each_node_finishes_exactly_once(steps: list[tuple[str, object]], window
             queue.mark_present(str(argument))
         elif event == "wait":
             assert queue.get_wait_seconds(now) <= 40.001
-            now += argument  # type: ignore[operator]
+            now += argument
             finished_ids += queue.pop_expired(now)
     assert sorted(finished_ids) == sorted(identities)
     assert not queue.has_pending

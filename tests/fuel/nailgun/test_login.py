@@ -35,7 +35,7 @@ def mock_http() -> Iterator[responses.RequestsMock]:
 
 
 def respond_to_version_request(request: object) -> tuple[int, dict[str, str], str]:
-    has_token = "X-Auth-Token" in request.headers  # type: ignore[attr-defined]
+    has_token = "X-Auth-Token" in request.headers
     return (200, {}, '{"release": "9.0", "auth_required": true}') if has_token else (401, {}, "Authentication required")
 
 
@@ -49,7 +49,7 @@ def test_keystone_token_is_used_and_renewed_when_revoked(mock_http: responses.Re
     tokens: list[str] = []
 
     def accept_only_second_token(request: object) -> tuple[int, dict[str, str], str]:
-        tokens.append(request.headers.get("X-Auth-Token"))  # type: ignore[attr-defined]
+        tokens.append(request.headers.get("X-Auth-Token"))
         is_valid = tokens[-1] == "CANARY-2"
         return (200, {}, body) if is_valid else (401, {}, "{}")
 

@@ -32,7 +32,7 @@ def test_provisioned_node_is_not_skipped(status: str) -> None:
     ],
 )
 def test_unavailable_node_is_skipped_with_a_reason(change: dict[str, object], reason: str) -> None:
-    assert reason in (get_skip_reason(replace(NODE, **change)) or "")  # type: ignore[arg-type]
+    assert reason in (get_skip_reason(replace(NODE, **change)) or "")
 
 
 def test_fqdn_lookup_ignores_case() -> None:

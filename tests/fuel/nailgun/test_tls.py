@@ -42,7 +42,7 @@ def tls_nailgun(master_key_pair: tuple[Path, Path]) -> Iterator[Nailgun]:
 def connect_as_user(url: str, **options: Path | None) -> NailgunClient:
     """Return a client whose login has no auth URL, so it uses the Keystone behind Nailgun's web server."""
     environ = {"OS_USERNAME": USER, "OS_PASSWORD": PASSWORD, "OS_PROJECT_NAME": PROJECT}
-    return connect(url, environ=environ, policy=RetryPolicy(attempts=1), timing=fake_timing(), **options)  # type: ignore[arg-type]
+    return connect(url, environ=environ, policy=RetryPolicy(attempts=1), timing=fake_timing(), **options)
 
 
 @pytest.mark.slow

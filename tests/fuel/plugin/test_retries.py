@@ -118,7 +118,7 @@ def test_retry_finishes_writing_an_override_after_the_task_was_killed(
 
 def read_globals(tree: Tree) -> bytes:
     entry = tree.find("/etc/hiera/globals.yaml")
-    return entry.content  # type: ignore[union-attr]
+    return entry.content
 
 
 @pytest.mark.long

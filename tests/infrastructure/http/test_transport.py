@@ -27,7 +27,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         _, client_port = self.client_address
-        self.server.requests.append((client_port, self.headers.get("X-Auth-Token")))  # type: ignore[attr-defined]
+        self.server.requests.append((client_port, self.headers.get("X-Auth-Token")))
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", "2")
@@ -44,14 +44,14 @@ def run_server(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, lis
     """Yield the server's port, and a list that receives the client port and token of each request."""
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.daemon_threads = True
-        server.requests = []  # type: ignore[attr-defined]
-        server.handle_error = lambda *_: None  # type: ignore[method-assign]
+        server.requests = []
+        server.handle_error = lambda *_: None
         if context is not None:
             server.socket = context.wrap_socket(server.socket, server_side=True)
         thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
         thread.start()
         try:
-            yield server.server_port, server.requests  # type: ignore[attr-defined]
+            yield server.server_port, server.requests
         finally:
             server.shutdown()
             thread.join()

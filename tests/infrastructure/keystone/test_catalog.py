@@ -131,7 +131,7 @@ def test_rejected_token_is_renewed_once(mock_http: responses.RequestsMock) -> No
     keystone = FakeKeystone(mock_http)
 
     def respond(request: object) -> tuple[int, dict[str, str], str]:
-        token = request.headers.get("X-Auth-Token")  # type: ignore[attr-defined]
+        token = request.headers.get("X-Auth-Token")
         return (200 if token == "CANARY-2" else 401), {}, "[]"
 
     mock_http.add_callback(responses.GET, f"{CONFIGDB}/components", respond, content_type="application/json")
@@ -181,12 +181,12 @@ def slow_server_url() -> Iterator[str]:
     stop = threading.Event()
 
     def send_spaces_forever(environ: object, start_response: object) -> Iterator[bytes]:
-        start_response("200 OK", [("Content-Type", "application/json")])  # type: ignore[operator]
+        start_response("200 OK", [("Content-Type", "application/json")])
         while not stop.wait(0.05):
             yield b" "
 
     server = make_server("127.0.0.1", 0, send_spaces_forever, threaded=True)
-    server.log = lambda *_: None  # type: ignore[method-assign]
+    server.log = lambda *_: None
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
     thread.start()
     yield f"http://127.0.0.1:{server.server_port}/v3"

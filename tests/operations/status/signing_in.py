@@ -47,7 +47,7 @@ def create_keystone_sessions(
 
     def log_in(environ: object) -> str:
         if login_environs is not None:
-            login_environs.append(dict(environ))  # type: ignore[call-overload]
+            login_environs.append(dict(environ))
         if isinstance(token_or_error, Exception):
             raise token_or_error
         return token_or_error

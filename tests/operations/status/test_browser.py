@@ -70,7 +70,7 @@ def base_url(site: StatusSite) -> str:
 
 def read_console_errors(driver: Chrome) -> list[str]:
     """Return the errors and warnings in the browser's console, except for failed HTTP requests."""
-    log = driver.get_log("browser")  # type: ignore[no-untyped-call]
+    log = driver.get_log("browser")
     messages = [entry["message"] for entry in log if entry["level"] in {"SEVERE", "WARNING"}]
     return [message for message in messages if "Failed to load resource" not in message]
 

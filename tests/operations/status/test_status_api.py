@@ -118,7 +118,7 @@ def test_matrix_is_cached_until_the_data_changes(
     ],
 )
 def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ...], expected: object) -> None:
-    status_history = create_history(None, levels)  # type: ignore[arg-type]
+    status_history = create_history(None, levels)
     assert (
         status_history.get_addresses(5, get_client=None, cache_version=None).resolve_node("7", "node-7.x") == expected
     )

@@ -151,7 +151,7 @@ def build_run(outcome: str, days_ago: float = 1) -> StoredRun:
         "outcome": outcome,
         "digest": None,
     }
-    return StoredRun("req-1", 5, "nodes", "ann", "h", 1, **attributes, **counts)  # type: ignore[arg-type]
+    return StoredRun("req-1", 5, "nodes", "ann", "h", 1, **attributes, **counts)
 
 
 def format_run_findings(last_run: StoredRun | None, sync_times: dict[str, datetime] | None = None) -> list[str]:
