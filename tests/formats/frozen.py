@@ -8,6 +8,10 @@ and nothing may edit it afterwards. It contains only text, and its keys and pass
 - ``nodes``: the nodes with their overrides. ``originals.json`` has the SHA-256 of each file before the first sync.
 - ``backup.tgz.base64``, ``dump``, ``overrides.yaml`` and ``usage.log``: files that the commands wrote.
 - ``formats.json``: the version and the shape of each format.
+
+A situation, in ``situations/VERSION/NAME``, is what a release left behind after a real rollout or an awkward override
+on the three nodes of the ``fuel`` fixture. ``record_situations`` writes it. Besides ``state`` and ``nodes``, it has
+``next-sync.json``: the files that the same release's next sync changed, with their new values.
 """
 
 from __future__ import annotations
@@ -21,6 +25,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 GENERATIONS_DIRECTORY = Path(__file__).with_name("generations")
+SITUATIONS_DIRECTORY = Path(__file__).with_name("situations")
 NODES_PLACEHOLDER = "@NODES@"
 """Stands for the path of the nodes' directory, which the state database records as their source."""
 
@@ -62,7 +67,7 @@ def thaw(source: Path, target: Path) -> Path:
 
 def attach_nodes(generation: Path, state: Path, nodes: Path) -> Path:
     """Copy a generation's nodes to ``nodes``, and make that the source in a thawed or restored state."""
-    shutil.copytree(generation / "nodes", nodes)
+    shutil.copytree(generation / "nodes", nodes, dirs_exist_ok=True)
     query = "SELECT t.name, c.name FROM sqlite_master t, pragma_table_info(t.name) c WHERE c.type = 'TEXT'"
     sources = (f"directory:{nodes}", f"directory:{NODES_PLACEHOLDER}")
     with closing(sqlite3.connect(state / "configdb-sync.sqlite")) as connection, connection:

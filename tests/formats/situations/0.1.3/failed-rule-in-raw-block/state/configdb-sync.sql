@@ -1,0 +1,371 @@
+BEGIN TRANSACTION;
+CREATE TABLE configdb_sync_schema (
+	version_num VARCHAR(32) NOT NULL, 
+	CONSTRAINT configdb_sync_schema_pkc PRIMARY KEY (version_num)
+);
+INSERT INTO "configdb_sync_schema" VALUES('v0005');
+CREATE TABLE finding_changes (
+	finding VARCHAR(32) NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_finding_changes PRIMARY KEY (finding)
+);
+CREATE TABLE findings (
+	id VARCHAR(32) NOT NULL, 
+	environment INTEGER NOT NULL, 
+	kind TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	level TEXT NOT NULL, 
+	"key" TEXT NOT NULL, 
+	text TEXT NOT NULL, 
+	count INTEGER NOT NULL, 
+	first_seen DOUBLE NOT NULL, 
+	last_seen DOUBLE NOT NULL, 
+	resolved_at DOUBLE, 
+	notification INTEGER, 
+	CONSTRAINT pk_findings PRIMARY KEY (id)
+);
+INSERT INTO "findings" VALUES('26ac375498e36ac3d56650adc5122e48',5,'rollout-unfinished','','','','nova','the change of nova is blocked until a rollout succeeds; if no rollout is running, continue with `configdb-sync deploy`',1,1767225600.0,1767225646.4,1767225670.6,NULL);
+INSERT INTO "findings" VALUES('a2d4841b48fbaf0eaef226b400d13867',5,'rollout-unfinished','','','','nova.port','the change of nova.port is blocked until a rollout succeeds; if no rollout is running, continue with `configdb-sync deploy`',1,1767225694.6,1767225740.8,NULL,NULL);
+CREATE TABLE fingerprints (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_fingerprints PRIMARY KEY (source, environment, node)
+);
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',5,'3',deflate('{"state":"0ab14815e817eabcd4cf0d161c1810670a543df6c35fb3d3b2cedb1b9e89a978","node":{"id":"3","levels":[["nodes","3"]],"fqdn":"node-3.example.com","name":null,"roles":["compute"]},"rules_digest":"4f53cda18c2baa0c0354bb5f9a3ecbe5ed12ab4d8e11ba873c2f11161202b945","unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"required_sources":["override/node","globals","astute"],"warnings":[],"keys_digest":"800b11c828661bef308888cc1854867639514e2230b8e51d27bd20ecb4ef3c5a"}'));
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',5,'1',deflate('{"state":"a3b481e95f16d6b40091b60eae06ca6ea296e57b520111e1470b64d5e30304ab","node":{"id":"1","levels":[["nodes","1"]],"fqdn":"node-1.example.com","name":null,"roles":["primary-controller","rabbitmq","database","keystone","neutron"]},"rules_digest":"5cd6d5dea7b119ff05e5f23a00c34eb8f5f3686590c7e53b8cf501729f9c1f8b","unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"required_sources":["override/node","globals","astute"],"warnings":[],"keys_digest":"5d86dc60c120bba9ee3530cb228d203cb0506c9b17e467df4e2c6bad85d06097"}'));
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',5,'2',deflate('{"state":"796e52f6563c5bb8fabd56ac6ccbb22c0ee7e6164875ccd0428d27a3da25e2f2","node":{"id":"2","levels":[["nodes","2"]],"fqdn":"node-2.example.com","name":null,"roles":["compute"]},"rules_digest":"5cd6d5dea7b119ff05e5f23a00c34eb8f5f3686590c7e53b8cf501729f9c1f8b","unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"required_sources":["override/node","globals","astute"],"warnings":[],"keys_digest":"5d86dc60c120bba9ee3530cb228d203cb0506c9b17e467df4e2c6bad85d06097"}'));
+INSERT INTO "fingerprints" VALUES('',5,'',deflate('{"revision":{"writes":66,"last_write":66,"own_writes":0},"counted_at":"0001-01-01T00:00:00Z"}'));
+CREATE TABLE leases (
+	name TEXT NOT NULL, 
+	holder TEXT NOT NULL, 
+	host TEXT NOT NULL, 
+	until DOUBLE NOT NULL, 
+	CONSTRAINT pk_leases PRIMARY KEY (name)
+);
+CREATE TABLE nodes (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	fqdn TEXT NOT NULL, 
+	run TEXT NOT NULL, 
+	CONSTRAINT pk_nodes PRIMARY KEY (source, environment, node)
+);
+INSERT INTO "nodes" VALUES('directory:@NODES@',5,'1','node-1.example.com','req-df84e143-c00e-4cde-9035-8caba2e5533e');
+INSERT INTO "nodes" VALUES('directory:@NODES@',5,'2','node-2.example.com','req-df84e143-c00e-4cde-9035-8caba2e5533e');
+INSERT INTO "nodes" VALUES('directory:@NODES@',5,'3','node-3.example.com','req-df84e143-c00e-4cde-9035-8caba2e5533e');
+CREATE TABLE open_problems (
+	environment INTEGER NOT NULL, 
+	source TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	number INTEGER NOT NULL, 
+	message TEXT NOT NULL, 
+	run TEXT NOT NULL, 
+	data_source TEXT, 
+	CONSTRAINT pk_open_problems PRIMARY KEY (environment, source, node, number)
+);
+CREATE TABLE records (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	run TEXT NOT NULL, 
+	number BIGINT DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_records PRIMARY KEY (source, environment, node, data_source)
+);
+INSERT INTO "records" VALUES('directory:@NODES@',5,'1','globals',deflate('{"values_digest":"668958a009bddea20e57cbee891ab55cf0f77a145d23c0577d24a917cc5a49bd","file_digests":["1a1dca7d14c758375cfc334c4edbd52f2145709d139d49b4d40bf67ea14c64a1"],"overridden":{},"original_texts":{},"marks":{},"created":false,"ambiguous_keys":[],"checksum":"d576685cb3f5a5a5"}'),'req-df84e143-c00e-4cde-9035-8caba2e5533e',1);
+INSERT INTO "records" VALUES('directory:@NODES@',5,'2','globals',deflate('{"values_digest":"668958a009bddea20e57cbee891ab55cf0f77a145d23c0577d24a917cc5a49bd","file_digests":["1a1dca7d14c758375cfc334c4edbd52f2145709d139d49b4d40bf67ea14c64a1"],"overridden":{},"original_texts":{},"marks":{},"created":false,"ambiguous_keys":[],"checksum":"d576685cb3f5a5a5"}'),'req-df84e143-c00e-4cde-9035-8caba2e5533e',2);
+INSERT INTO "records" VALUES('directory:@NODES@',5,'3','globals',deflate('{"values_digest":"668958a009bddea20e57cbee891ab55cf0f77a145d23c0577d24a917cc5a49bd","file_digests":["1a1dca7d14c758375cfc334c4edbd52f2145709d139d49b4d40bf67ea14c64a1"],"overridden":{},"original_texts":{},"marks":{},"created":false,"ambiguous_keys":[],"checksum":"d576685cb3f5a5a5"}'),'req-df84e143-c00e-4cde-9035-8caba2e5533e',3);
+INSERT INTO "records" VALUES('directory:@NODES@',5,'3','astute',deflate('{"values_digest":"01f84a30f464847228950c7f5ac262ba50097346a66626e1eb68d32a7fa9b16f","file_digests":["4fd14865243a4dd44912e8b3996efb6bd6c470f5055ce321176fcf1e28a0c35d"],"overridden":{"nova":{"node_value":[{"db_password":"old","port":1}],"written_values":[[{"db_password":"old","port":4}]]}},"original_texts":{"nova":["nova:\n  db_password: old\n  port: 1","c0acac7f3ad67e057c6fcfdd4e75a5753bf2a20cf91f180e7376979b51fe2012"]},"marks":{},"created":false,"ambiguous_keys":[],"checksum":"a09a9cc96df2aedc"}'),'req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45',15);
+INSERT INTO "records" VALUES('directory:@NODES@',5,'1','astute',deflate('{"values_digest":"6a9e126d75ea99d445a5c8ab43a14027aa2a8b517ca5580b613a37250ac722b0","file_digests":["f82ef4c6b6261c187839424978b7936ad6d3b791064ef68c492165555e919765"],"overridden":{"nova":{"node_value":[{"db_password":"old","port":1}],"written_values":[[{"db_password":"old","port":999}]]}},"original_texts":{"nova":["nova:\n  db_password: old\n  port: 1","ab571f364a99dd82600d09c2a131975bcf7b2240c9316220805a654e425f9980"]},"marks":{},"created":false,"ambiguous_keys":[],"checksum":"5b6369f076a8b6a9"}'),'req-6de08c98-6d65-4b14-a917-4a88f36f07d8',19);
+INSERT INTO "records" VALUES('directory:@NODES@',5,'2','astute',deflate('{"values_digest":"76f2ea89e7ab4de791596ece48d4adfefab87b12b608df2de0175a7292092ff4","file_digests":["497d7ae25ee749a2e4f51f5873ca049d941ae3802b9110f3395d03319ce18b8c"],"overridden":{"nova":{"node_value":[{"db_password":"old","port":1}],"written_values":[[{"db_password":"old","port":999}]]}},"original_texts":{"nova":["nova:\n  db_password: old\n  port: 1","ab571f364a99dd82600d09c2a131975bcf7b2240c9316220805a654e425f9980"]},"marks":{},"created":false,"ambiguous_keys":[],"checksum":"39ba9b4ae2460582"}'),'req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0',21);
+CREATE TABLE removed_nodes (
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	CONSTRAINT pk_removed_nodes PRIMARY KEY (environment, node)
+);
+CREATE TABLE rollouts (
+	environment INTEGER NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_rollouts PRIMARY KEY (environment)
+);
+INSERT INTO "rollouts" VALUES(5,X'7B226F70656E5F6261746368223A6E756C6C2C2273746F707065645F7365727669636573223A7B7D2C22756E726573746F726564223A7B7D7D');
+CREATE TABLE run_nodes (
+	run TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	outcome TEXT NOT NULL, 
+	uploads INTEGER NOT NULL, 
+	writes INTEGER NOT NULL, 
+	problems INTEGER NOT NULL, 
+	CONSTRAINT pk_run_nodes PRIMARY KEY (run, node)
+);
+INSERT INTO "run_nodes" VALUES('req-df84e143-c00e-4cde-9035-8caba2e5533e','1','done',2,0,0);
+INSERT INTO "run_nodes" VALUES('req-df84e143-c00e-4cde-9035-8caba2e5533e','2','done',2,0,0);
+INSERT INTO "run_nodes" VALUES('req-df84e143-c00e-4cde-9035-8caba2e5533e','3','done',2,0,0);
+INSERT INTO "run_nodes" VALUES('req-2d503125-9b30-4d72-bb5d-c2491fb05b48','1','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-c62f9bda-5284-42c7-a760-b22e8e77ab02','1','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-c3d60ce2-159f-4b61-87aa-459b925934de','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-ec09ee58-9df4-4312-b5c9-ded072167066','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-5e2a55cc-4bc7-40bf-9229-696df52e8c2f','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-80aea770-7aff-4c94-a07f-1b8db15d7d93','2','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-4e501616-ba6b-44a9-9493-db48c6797fbd','2','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-5c9dff56-d817-4017-8f2e-06ae315afc43','2','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-7658eaab-4eda-4582-89a8-81189be2fa77','2','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-2d79c910-0b17-4497-8709-65b4484ec2fa','2','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-6e814e5f-47ae-4c4c-968c-ded4c732741c','3','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45','3','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-faf37f37-5b93-42d2-90fb-d37f7ea204f9','3','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-8993cfd4-ad1d-4c63-80bc-bc14758e6cad','3','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-57571afc-1335-495d-a7dd-7a7ed77da5a9','3','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-9e42317c-4aca-4d51-a06c-ef2863024a68','1','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-6de08c98-6d65-4b14-a917-4a88f36f07d8','1','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-9666ab86-8d4a-4f7d-b79d-5e643295499f','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-c6d226e3-5331-4bdf-83a0-2a0a92e139b9','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-0dbf2f63-51bf-40d3-a895-04eaf992b01b','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0','2','done',0,1,0);
+CREATE TABLE run_reports (
+	run TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_run_reports PRIMARY KEY (run)
+);
+INSERT INTO "run_reports" VALUES('req-df84e143-c00e-4cde-9035-8caba2e5533e',deflate('{"json":{"run":"req-df84e143-c00e-4cde-9035-8caba2e5533e","environment":5,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":6,"writes":0,"digest":"1ba577e4b72a0f6b","unsafe_digest":null,"environment_change":{"creates_environment":true,"component":"admin/5","data_sources":["astute","globals","override/node"]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["debug"],"before":null,"after":"false"},{"key":["neutron_config"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false,"node_changes":[]},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["uid"],"before":null,"after":"\"1\""},{"key":["fqdn"],"before":null,"after":"\"node-1.example.com\""},{"key":["user_node_name"],"before":null,"after":"\"Server 1\""},{"key":["deployment_id"],"before":null,"after":"5"},{"key":["role"],"before":null,"after":"\"primary-controller\""},{"key":["roles"],"before":null,"after":"[\"primary-controller\"]"},{"key":["workers"],"before":null,"after":"2"},{"key":["nova"],"before":null,"after":"{2 keys}"},{"key":["debug"],"before":null,"after":"false"},{"key":["external_ntp"],"before":null,"after":"\"a\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["quantum_settings"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":["globals","astute"],"written_sources":[]},{"node":"2","fqdn":"node-2.example.com","documents":[{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["debug"],"before":null,"after":"false"},{"key":["neutron_config"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false,"node_changes":[]},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["uid"],"before":null,"after":"\"2\""},{"key":["fqdn"],"before":null,"after":"\"node-2.example.com\""},{"key":["user_node_name"],"before":null,"after":"\"Server 2\""},{"key":["deployment_id"],"before":null,"after":"5"},{"key":["role"],"before":null,"after":"\"compute\""},{"key":["roles"],"before":null,"after":"[\"compute\"]"},{"key":["workers"],"before":null,"after":"2"},{"key":["nova"],"before":null,"after":"{2 keys}"},{"key":["debug"],"before":null,"after":"false"},{"key":["external_ntp"],"before":null,"after":"\"a\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["quantum_settings"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":["globals","astute"],"written_sources":[]},{"node":"3","fqdn":"node-3.example.com","documents":[{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["debug"],"before":null,"after":"false"},{"key":["neutron_config"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false,"node_changes":[]},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["uid"],"before":null,"after":"\"3\""},{"key":["fqdn"],"before":null,"after":"\"node-3.example.com\""},{"key":["user_node_name"],"before":null,"after":"\"Server 3\""},{"key":["deployment_id"],"before":null,"after":"5"},{"key":["role"],"before":null,"after":"\"compute\""},{"key":["roles"],"before":null,"after":"[\"compute\"]"},{"key":["workers"],"before":null,"after":"2"},{"key":["nova"],"before":null,"after":"{2 keys}"},{"key":["debug"],"before":null,"after":"false"},{"key":["external_ntp"],"before":null,"after":"\"a\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["quantum_settings"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":["globals","astute"],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 3 nodes, 6 documents uploaded, 0 files written in 0.0 s","ConfigDB: created environment, component admin/5, data sources astute, globals, override/node","","node 1 (node-1.example.com)","  globals: uploaded 2 keys (first upload)","  astute: uploaded 12 keys (first upload)","","node 2 (node-2.example.com)","  globals: uploaded 2 keys (first upload)","  astute: uploaded 12 keys (first upload)","","node 3 (node-3.example.com)","  globals: uploaded 2 keys (first upload)","  astute: uploaded 12 keys (first upload)","","Run req-df84e143-c00e-4cde-9035-8caba2e5533e: all in sync."],"markdown":["## Run `req-df84e143-c00e-4cde-9035-8caba2e5533e` on environment 5","","3 nodes, 6 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `OK`: `all in sync.`","","Creates the environment in ConfigDB: data sources `astute`, `globals`, `override/node` in component `admin/5`","","### Node `1` (`node-1.example.com`)","","- `globals`: upload 2 keys (first upload)","- `astute`: upload 12 keys (first upload)","","### Node `2` (`node-2.example.com`)","","- `globals`: upload 2 keys (first upload)","- `astute`: upload 12 keys (first upload)","","### Node `3` (`node-3.example.com`)","","- `globals`: upload 2 keys (first upload)","- `astute`: upload 12 keys (first upload)"]}'));
+INSERT INTO "run_reports" VALUES('req-2d503125-9b30-4d72-bb5d-c2491fb05b48',deflate('{"json":{"run":"req-2d503125-9b30-4d72-bb5d-c2491fb05b48","environment":5,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"6084d9acad87f1dc","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"4"}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node","globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["nova"],"message":"Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you"}],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 1 (node-1.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 4","","Warnings:","  Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 1)","","Run req-2d503125-9b30-4d72-bb5d-c2491fb05b48: all in sync."],"markdown":["## Run `req-2d503125-9b30-4d72-bb5d-c2491fb05b48` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `OK`: `all in sync.`","","### Node `1` (`node-1.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 4`","","### Warnings (1)","","- `Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 1)`"]}'));
+INSERT INTO "run_reports" VALUES('req-c62f9bda-5284-42c7-a760-b22e8e77ab02',deflate('{"json":{"run":"req-c62f9bda-5284-42c7-a760-b22e8e77ab02","environment":5,"started_at":"2026-01-01T00:00:22+00:00","stage":"pre","duration_seconds":0.0,"uploads":0,"writes":1,"digest":"6084d9acad87f1dc","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"4"}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 1 (node-1.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 4","","Run req-c62f9bda-5284-42c7-a760-b22e8e77ab02: all in sync."],"markdown":["## Run `req-c62f9bda-5284-42c7-a760-b22e8e77ab02` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:00:22+00:00. Outcome `OK`: `all in sync.`","","### Node `1` (`node-1.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 4`"]}'));
+INSERT INTO "run_reports" VALUES('req-c3d60ce2-159f-4b61-87aa-459b925934de',deflate('{"json":{"run":"req-c3d60ce2-159f-4b61-87aa-459b925934de","environment":5,"started_at":"2026-01-01T00:00:22+00:00","stage":"main","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 1","","Run req-c3d60ce2-159f-4b61-87aa-459b925934de: all in sync."],"markdown":["## Run `req-c3d60ce2-159f-4b61-87aa-459b925934de` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:22+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-ec09ee58-9df4-4312-b5c9-ded072167066',deflate('{"json":{"run":"req-ec09ee58-9df4-4312-b5c9-ded072167066","environment":5,"started_at":"2026-01-01T00:00:22+00:00","stage":"post","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 1","","Run req-ec09ee58-9df4-4312-b5c9-ded072167066: all in sync."],"markdown":["## Run `req-ec09ee58-9df4-4312-b5c9-ded072167066` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:22+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-5e2a55cc-4bc7-40bf-9229-696df52e8c2f',deflate('{"json":{"run":"req-5e2a55cc-4bc7-40bf-9229-696df52e8c2f","environment":5,"started_at":"2026-01-01T00:00:24+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 1","","Run req-5e2a55cc-4bc7-40bf-9229-696df52e8c2f: all in sync."],"markdown":["## Run `req-5e2a55cc-4bc7-40bf-9229-696df52e8c2f` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:24+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-80aea770-7aff-4c94-a07f-1b8db15d7d93',deflate('{"json":{"run":"req-80aea770-7aff-4c94-a07f-1b8db15d7d93","environment":5,"started_at":"2026-01-01T00:00:46+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"94b33474eae38fa6","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"2","fqdn":"node-2.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"4"}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node","globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["nova"],"message":"Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you"}],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 2 (node-2.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 4","","Warnings:","  Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 2)","","Run req-80aea770-7aff-4c94-a07f-1b8db15d7d93: all in sync."],"markdown":["## Run `req-80aea770-7aff-4c94-a07f-1b8db15d7d93` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:00:46+00:00. Outcome `OK`: `all in sync.`","","### Node `2` (`node-2.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 4`","","### Warnings (1)","","- `Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 2)`"]}'));
+INSERT INTO "run_reports" VALUES('req-4e501616-ba6b-44a9-9493-db48c6797fbd',deflate('{"json":{"run":"req-4e501616-ba6b-44a9-9493-db48c6797fbd","environment":5,"started_at":"2026-01-01T00:00:46+00:00","stage":"pre","duration_seconds":0.0,"uploads":0,"writes":1,"digest":"94b33474eae38fa6","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"2","fqdn":"node-2.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"4"}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 2 (node-2.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 4","","Run req-4e501616-ba6b-44a9-9493-db48c6797fbd: all in sync."],"markdown":["## Run `req-4e501616-ba6b-44a9-9493-db48c6797fbd` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:00:46+00:00. Outcome `OK`: `all in sync.`","","### Node `2` (`node-2.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 4`"]}'));
+INSERT INTO "run_reports" VALUES('req-5c9dff56-d817-4017-8f2e-06ae315afc43',deflate('{"json":{"run":"req-5c9dff56-d817-4017-8f2e-06ae315afc43","environment":5,"started_at":"2026-01-01T00:00:46+00:00","stage":"main","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"2","fqdn":"node-2.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 2","","Run req-5c9dff56-d817-4017-8f2e-06ae315afc43: all in sync."],"markdown":["## Run `req-5c9dff56-d817-4017-8f2e-06ae315afc43` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:46+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-7658eaab-4eda-4582-89a8-81189be2fa77',deflate('{"json":{"run":"req-7658eaab-4eda-4582-89a8-81189be2fa77","environment":5,"started_at":"2026-01-01T00:00:46+00:00","stage":"post","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"2","fqdn":"node-2.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 2","","Run req-7658eaab-4eda-4582-89a8-81189be2fa77: all in sync."],"markdown":["## Run `req-7658eaab-4eda-4582-89a8-81189be2fa77` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:46+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-2d79c910-0b17-4497-8709-65b4484ec2fa',deflate('{"json":{"run":"req-2d79c910-0b17-4497-8709-65b4484ec2fa","environment":5,"started_at":"2026-01-01T00:00:48+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"2","fqdn":"node-2.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 2","","Run req-2d79c910-0b17-4497-8709-65b4484ec2fa: all in sync."],"markdown":["## Run `req-2d79c910-0b17-4497-8709-65b4484ec2fa` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:48+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-6e814e5f-47ae-4c4c-968c-ded4c732741c',deflate('{"json":{"run":"req-6e814e5f-47ae-4c4c-968c-ded4c732741c","environment":5,"started_at":"2026-01-01T00:01:10+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"8f70708884d5c2de","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"3","fqdn":"node-3.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"4"}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node","globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["nova"],"message":"Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you"}],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 3 (node-3.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 4","","Warnings:","  Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 3)","","Run req-6e814e5f-47ae-4c4c-968c-ded4c732741c: all in sync."],"markdown":["## Run `req-6e814e5f-47ae-4c4c-968c-ded4c732741c` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:01:10+00:00. Outcome `OK`: `all in sync.`","","### Node `3` (`node-3.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 4`","","### Warnings (1)","","- `Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 3)`"]}'));
+INSERT INTO "run_reports" VALUES('req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45',deflate('{"json":{"run":"req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45","environment":5,"started_at":"2026-01-01T00:01:10+00:00","stage":"pre","duration_seconds":0.0,"uploads":0,"writes":1,"digest":"8f70708884d5c2de","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"3","fqdn":"node-3.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"4"}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 3 (node-3.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 4","","Run req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45: all in sync."],"markdown":["## Run `req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:01:10+00:00. Outcome `OK`: `all in sync.`","","### Node `3` (`node-3.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 4`"]}'));
+INSERT INTO "run_reports" VALUES('req-faf37f37-5b93-42d2-90fb-d37f7ea204f9',deflate('{"json":{"run":"req-faf37f37-5b93-42d2-90fb-d37f7ea204f9","environment":5,"started_at":"2026-01-01T00:01:10+00:00","stage":"main","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"3","fqdn":"node-3.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 3","","Run req-faf37f37-5b93-42d2-90fb-d37f7ea204f9: all in sync."],"markdown":["## Run `req-faf37f37-5b93-42d2-90fb-d37f7ea204f9` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:01:10+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-8993cfd4-ad1d-4c63-80bc-bc14758e6cad',deflate('{"json":{"run":"req-8993cfd4-ad1d-4c63-80bc-bc14758e6cad","environment":5,"started_at":"2026-01-01T00:01:10+00:00","stage":"post","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"3","fqdn":"node-3.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 3","","Run req-8993cfd4-ad1d-4c63-80bc-bc14758e6cad: all in sync."],"markdown":["## Run `req-8993cfd4-ad1d-4c63-80bc-bc14758e6cad` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:01:10+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-57571afc-1335-495d-a7dd-7a7ed77da5a9',deflate('{"json":{"run":"req-57571afc-1335-495d-a7dd-7a7ed77da5a9","environment":5,"started_at":"2026-01-01T00:01:12+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"3","fqdn":"node-3.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 3","","Run req-57571afc-1335-495d-a7dd-7a7ed77da5a9: all in sync."],"markdown":["## Run `req-57571afc-1335-495d-a7dd-7a7ed77da5a9` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:01:12+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-9e42317c-4aca-4d51-a06c-ef2863024a68',deflate('{"json":{"run":"req-9e42317c-4aca-4d51-a06c-ef2863024a68","environment":5,"started_at":"2026-01-01T00:01:34+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"9be33a978f7184cc","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"4","after":"999","override":{"scope":{"kind":"all","name":""},"author":"alice","created_at":"2026-01-01T00:01:34.600000Z","reason":null,"expires_at":null}}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node","globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["nova"],"message":"Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you"}],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 1 (node-1.example.com)","  astute.yaml: wrote","    ~ nova.port: 4 -> 999 (override for all nodes by alice)","","Warnings:","  Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 1)","","Run req-9e42317c-4aca-4d51-a06c-ef2863024a68: all in sync."],"markdown":["## Run `req-9e42317c-4aca-4d51-a06c-ef2863024a68` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:01:34+00:00. Outcome `OK`: `all in sync.`","","### Node `1` (`node-1.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 4 -> 999 (override for all nodes by alice)`","","### Warnings (1)","","- `Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 1)`"]}'));
+INSERT INTO "run_reports" VALUES('req-6de08c98-6d65-4b14-a917-4a88f36f07d8',deflate('{"json":{"run":"req-6de08c98-6d65-4b14-a917-4a88f36f07d8","environment":5,"started_at":"2026-01-01T00:01:56+00:00","stage":"pre","duration_seconds":0.0,"uploads":0,"writes":1,"digest":"ccda3c0d6a5bb956","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"1","after":"999","override":{"scope":{"kind":"all","name":""},"author":"alice","created_at":"2026-01-01T00:01:34.600000Z","reason":null,"expires_at":null}}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 1 (node-1.example.com)","  astute.yaml: wrote","    ~ nova.port: 1 -> 999 (override for all nodes by alice)","","Run req-6de08c98-6d65-4b14-a917-4a88f36f07d8: all in sync."],"markdown":["## Run `req-6de08c98-6d65-4b14-a917-4a88f36f07d8` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:01:56+00:00. Outcome `OK`: `all in sync.`","","### Node `1` (`node-1.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 1 -> 999 (override for all nodes by alice)`"]}'));
+INSERT INTO "run_reports" VALUES('req-9666ab86-8d4a-4f7d-b79d-5e643295499f',deflate('{"json":{"run":"req-9666ab86-8d4a-4f7d-b79d-5e643295499f","environment":5,"started_at":"2026-01-01T00:01:56+00:00","stage":"main","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 1","","Run req-9666ab86-8d4a-4f7d-b79d-5e643295499f: all in sync."],"markdown":["## Run `req-9666ab86-8d4a-4f7d-b79d-5e643295499f` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:01:56+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-c6d226e3-5331-4bdf-83a0-2a0a92e139b9',deflate('{"json":{"run":"req-c6d226e3-5331-4bdf-83a0-2a0a92e139b9","environment":5,"started_at":"2026-01-01T00:01:56+00:00","stage":"post","duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 1","","Run req-c6d226e3-5331-4bdf-83a0-2a0a92e139b9: all in sync."],"markdown":["## Run `req-c6d226e3-5331-4bdf-83a0-2a0a92e139b9` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:01:56+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-0dbf2f63-51bf-40d3-a895-04eaf992b01b',deflate('{"json":{"run":"req-0dbf2f63-51bf-40d3-a895-04eaf992b01b","environment":5,"started_at":"2026-01-01T00:01:58+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"ff3841ede285d12e","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.example.com","documents":[],"unchanged_sources":["override/node","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 1","","Run req-0dbf2f63-51bf-40d3-a895-04eaf992b01b: all in sync."],"markdown":["## Run `req-0dbf2f63-51bf-40d3-a895-04eaf992b01b` on environment 5","","1 node, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:01:58+00:00. Outcome `OK`: `all in sync.`"]}'));
+INSERT INTO "run_reports" VALUES('req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0',deflate('{"json":{"run":"req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0","environment":5,"started_at":"2026-01-01T00:02:20+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"b1ee7941901b44ca","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/5","data_sources":[]},"nodes":[{"node":"2","fqdn":"node-2.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["nova","port"],"before":"4","after":"999","override":{"scope":{"kind":"all","name":""},"author":"alice","created_at":"2026-01-01T00:01:34.600000Z","reason":null,"expires_at":null}}],"updates_overrides":false,"node_changes":[]}],"unchanged_sources":["override/node","globals"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["nova"],"message":"Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you"}],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 5: 1 node, 0 documents uploaded, 1 file written in 0.0 s","","node 2 (node-2.example.com)","  astute.yaml: wrote","    ~ nova.port: 4 -> 999 (override for all nodes by alice)","","Warnings:","  Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 2)","","Run req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0: all in sync."],"markdown":["## Run `req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0` on environment 5","","1 node, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-01 00:02:20+00:00. Outcome `OK`: `all in sync.`","","### Node `2` (`node-2.example.com`)","","- `astute.yaml`: write","  - `~ nova.port: 4 -> 999 (override for all nodes by alice)`","","### Warnings (1)","","- `Fuel''s globals task must run: it computes nova_db_password, sql_connection from nova; on the Fuel master, the deploy command runs this task for you (node 2)`"]}'));
+CREATE TABLE runs (
+	id TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	source TEXT NOT NULL, 
+	author TEXT NOT NULL, 
+	host TEXT NOT NULL, 
+	pid INTEGER NOT NULL, 
+	kind TEXT NOT NULL, 
+	started DOUBLE NOT NULL, 
+	environment_name TEXT, 
+	stage TEXT, 
+	finished DOUBLE, 
+	outcome TEXT, 
+	exit INTEGER, 
+	nodes INTEGER, 
+	uploads INTEGER, 
+	writes INTEGER, 
+	problems INTEGER, 
+	digest TEXT, 
+	bytes BIGINT, 
+	number BIGINT DEFAULT '0' NOT NULL, deployment BIGINT, 
+	CONSTRAINT pk_runs PRIMARY KEY (id)
+);
+INSERT INTO "runs" VALUES('req-df84e143-c00e-4cde-9035-8caba2e5533e',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225600.0,'small',NULL,1767225600.0,'OK',0,3,6,0,0,'1ba577e4b72a0f6b',1114,1,NULL);
+INSERT INTO "runs" VALUES('req-2d503125-9b30-4d72-bb5d-c2491fb05b48',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225600.0,'small',NULL,1767225600.0,'OK',0,1,0,1,0,'6084d9acad87f1dc',370,2,NULL);
+INSERT INTO "runs" VALUES('req-c62f9bda-5284-42c7-a760-b22e8e77ab02',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225622.0,'small','pre',1767225622.0,'OK',0,1,0,1,0,'6084d9acad87f1dc',370,3,4);
+INSERT INTO "runs" VALUES('req-c3d60ce2-159f-4b61-87aa-459b925934de',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225622.0,'small','main',1767225622.0,'OK',0,1,0,0,0,'ff3841ede285d12e',0,4,4);
+INSERT INTO "runs" VALUES('req-ec09ee58-9df4-4312-b5c9-ded072167066',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225622.2,'small','post',1767225622.2,'OK',0,1,0,0,0,'ff3841ede285d12e',0,5,4);
+INSERT INTO "runs" VALUES('req-5e2a55cc-4bc7-40bf-9229-696df52e8c2f',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225624.2,'small',NULL,1767225624.2,'OK',0,1,0,0,0,'ff3841ede285d12e',0,6,NULL);
+INSERT INTO "runs" VALUES('req-80aea770-7aff-4c94-a07f-1b8db15d7d93',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225646.2,'small',NULL,1767225646.2,'OK',0,1,0,1,0,'94b33474eae38fa6',348,7,NULL);
+INSERT INTO "runs" VALUES('req-4e501616-ba6b-44a9-9493-db48c6797fbd',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225646.2,'small','pre',1767225646.2,'OK',0,1,0,1,0,'94b33474eae38fa6',348,8,8);
+INSERT INTO "runs" VALUES('req-5c9dff56-d817-4017-8f2e-06ae315afc43',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225646.2,'small','main',1767225646.2,'OK',0,1,0,0,0,'ff3841ede285d12e',0,9,8);
+INSERT INTO "runs" VALUES('req-7658eaab-4eda-4582-89a8-81189be2fa77',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225646.4,'small','post',1767225646.4,'OK',0,1,0,0,0,'ff3841ede285d12e',0,10,8);
+INSERT INTO "runs" VALUES('req-2d79c910-0b17-4497-8709-65b4484ec2fa',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225648.4,'small',NULL,1767225648.4,'OK',0,1,0,0,0,'ff3841ede285d12e',0,11,NULL);
+INSERT INTO "runs" VALUES('req-6e814e5f-47ae-4c4c-968c-ded4c732741c',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225670.4,'small',NULL,1767225670.4,'OK',0,1,0,1,0,'8f70708884d5c2de',348,12,NULL);
+INSERT INTO "runs" VALUES('req-a4286aca-c19f-4c2a-aecc-d9c0f8240b45',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225670.4,'small','pre',1767225670.4,'OK',0,1,0,1,0,'8f70708884d5c2de',348,13,12);
+INSERT INTO "runs" VALUES('req-faf37f37-5b93-42d2-90fb-d37f7ea204f9',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225670.4,'small','main',1767225670.4,'OK',0,1,0,0,0,'ff3841ede285d12e',0,14,12);
+INSERT INTO "runs" VALUES('req-8993cfd4-ad1d-4c63-80bc-bc14758e6cad',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225670.6,'small','post',1767225670.6,'OK',0,1,0,0,0,'ff3841ede285d12e',0,15,12);
+INSERT INTO "runs" VALUES('req-57571afc-1335-495d-a7dd-7a7ed77da5a9',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225672.6,'small',NULL,1767225672.6,'OK',0,1,0,0,0,'ff3841ede285d12e',0,16,NULL);
+INSERT INTO "runs" VALUES('req-9e42317c-4aca-4d51-a06c-ef2863024a68',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225694.6,'small',NULL,1767225694.6,'OK',0,1,0,1,0,'9be33a978f7184cc',372,17,NULL);
+INSERT INTO "runs" VALUES('req-6de08c98-6d65-4b14-a917-4a88f36f07d8',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225716.6,'small','pre',1767225716.6,'OK',0,1,0,1,0,'ccda3c0d6a5bb956',372,18,16);
+INSERT INTO "runs" VALUES('req-9666ab86-8d4a-4f7d-b79d-5e643295499f',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225716.6,'small','main',1767225716.6,'OK',0,1,0,0,0,'ff3841ede285d12e',0,19,16);
+INSERT INTO "runs" VALUES('req-c6d226e3-5331-4bdf-83a0-2a0a92e139b9',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225716.8,'small','post',1767225716.8,'OK',0,1,0,0,0,'ff3841ede285d12e',0,20,16);
+INSERT INTO "runs" VALUES('req-0dbf2f63-51bf-40d3-a895-04eaf992b01b',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225718.8,'small',NULL,1767225718.8,'OK',0,1,0,0,0,'ff3841ede285d12e',0,21,NULL);
+INSERT INTO "runs" VALUES('req-32ee3dd0-d69a-4ea6-8eaa-bfa33c5d84e0',5,'directory:@NODES@','alice','fuel.example.com',13896,'sync',1767225740.8,'small',NULL,1767225740.8,'OK',0,1,0,1,0,'b1ee7941901b44ca',350,22,NULL);
+CREATE TABLE tenant_audit (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	time BIGINT NOT NULL, 
+	tenant TEXT NOT NULL, 
+	path TEXT NOT NULL, 
+	action VARCHAR(32) NOT NULL, 
+	actor TEXT NOT NULL, 
+	origin TEXT NOT NULL, 
+	request TEXT NOT NULL, 
+	details TEXT DEFAULT '{}' NOT NULL
+);
+INSERT INTO "tenant_audit" VALUES(1,1767225600000000,'admin','','create','alice','run','req-be816b6f-20d7-441c-86aa-205fb824ef8d','{"metadata": {}}');
+INSERT INTO "tenant_audit" VALUES(2,1767225600000000,'admin','environments/5','home','alice','run','req-be816b6f-20d7-441c-86aa-205fb824ef8d','{}');
+INSERT INTO "tenant_audit" VALUES(3,1767225600000000,'admin','environments/5','own','alice','run','req-be816b6f-20d7-441c-86aa-205fb824ef8d','{"data_sources": ["astute", "globals", "override/node"]}');
+CREATE TABLE tenant_ended_sessions (
+	digest VARCHAR(64) NOT NULL, 
+	until BIGINT NOT NULL, 
+	CONSTRAINT pk_tenant_ended_sessions PRIMARY KEY (digest)
+);
+CREATE TABLE tenant_former_holders (
+	tenant INTEGER NOT NULL, 
+	holding INTEGER NOT NULL, 
+	cutoff_version BIGINT NOT NULL, 
+	moved_at BIGINT NOT NULL, 
+	CONSTRAINT pk_tenant_former_holders PRIMARY KEY (tenant, holding), 
+	CONSTRAINT fk_tenant_former_holders_tenant FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE, 
+	CONSTRAINT fk_tenant_former_holders_holding FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
+);
+CREATE TABLE tenant_former_homes (
+	tenant INTEGER NOT NULL, 
+	resource INTEGER NOT NULL, 
+	CONSTRAINT pk_tenant_former_homes PRIMARY KEY (tenant, resource)
+);
+CREATE TABLE tenant_holdings (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	tenant INTEGER NOT NULL, 
+	environment BIGINT NOT NULL, 
+	home BOOLEAN DEFAULT 0 NOT NULL, 
+	size INTEGER DEFAULT '0' NOT NULL, 
+	active INTEGER DEFAULT '0' NOT NULL, 
+	build INTEGER DEFAULT '0' NOT NULL, 
+	error INTEGER DEFAULT '0' NOT NULL, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	CONSTRAINT uq_tenant_holdings_tenant_environment UNIQUE (tenant, environment), 
+	CONSTRAINT fk_tenant_holdings_tenant FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE
+);
+INSERT INTO "tenant_holdings" VALUES(1,1,5,1,3,2,0,0,'active','data sources: 2 in sync, 1 unused',47,47,1767225600000000,1767225740800000);
+CREATE TABLE tenant_outbox (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	kind VARCHAR(16) NOT NULL, 
+	environment BIGINT NOT NULL, 
+	body TEXT NOT NULL, 
+	created_at BIGINT NOT NULL, 
+	tries INTEGER DEFAULT '0' NOT NULL, 
+	failure TEXT
+);
+INSERT INTO "tenant_outbox" VALUES(1,'align',5,'null',1767225600000000,0,NULL);
+CREATE TABLE tenant_resources (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	holding INTEGER NOT NULL, 
+	environment BIGINT NOT NULL, 
+	name TEXT NOT NULL, 
+	definition BIGINT, 
+	entered BIGINT NOT NULL, 
+	run TEXT, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	CONSTRAINT uq_tenant_resources_environment_name UNIQUE (environment, name), 
+	CONSTRAINT fk_tenant_resources_holding FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
+);
+INSERT INTO "tenant_resources" VALUES(1,1,5,'override/node',1,3,NULL,NULL,NULL,45,45,1767225600000000,1767225740800000);
+INSERT INTO "tenant_resources" VALUES(2,1,5,'globals',2,3,NULL,'active',NULL,45,45,1767225600000000,1767225740800000);
+INSERT INTO "tenant_resources" VALUES(3,1,5,'astute',3,3,NULL,'active',NULL,45,45,1767225600000000,1767225740800000);
+CREATE TABLE tenant_status_turns (
+	path_digest VARCHAR(64) NOT NULL, 
+	polled_at BIGINT NOT NULL, 
+	fresh BOOLEAN DEFAULT 1 NOT NULL, 
+	CONSTRAINT pk_tenant_status_turns PRIMARY KEY (path_digest)
+);
+CREATE TABLE tenants (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	id TEXT NOT NULL, 
+	metadata TEXT DEFAULT '{}' NOT NULL, 
+	updatable BOOLEAN DEFAULT 1 NOT NULL, 
+	size INTEGER DEFAULT '0' NOT NULL, 
+	active INTEGER DEFAULT '0' NOT NULL, 
+	build INTEGER DEFAULT '0' NOT NULL, 
+	error INTEGER DEFAULT '0' NOT NULL, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	deleted BIGINT, 
+	purge_after BIGINT, token_replaced BIGINT, 
+	CONSTRAINT ck_tenants_id_length CHECK (length(id) BETWEEN 1 AND 255), 
+	CONSTRAINT uq_tenants_id UNIQUE (id)
+);
+INSERT INTO "tenants" VALUES(1,'admin','{}',1,3,2,0,0,'active','data sources: 2 in sync, 1 unused',47,47,1767225600000000,1767225740800000,NULL,NULL,NULL);
+CREATE TABLE tracked_nodes (
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	stamp INTEGER NOT NULL, 
+	pending INTEGER NOT NULL, 
+	synced INTEGER NOT NULL, 
+	deployed INTEGER NOT NULL, 
+	waiting INTEGER NOT NULL, 
+	removed INTEGER NOT NULL, 
+	unknown INTEGER NOT NULL, 
+	CONSTRAINT pk_tracked_nodes PRIMARY KEY (environment, node)
+);
+INSERT INTO "tracked_nodes" VALUES(5,'1',X'7B226B657973223A5B7B226B6579223A5B226E6F7661225D2C22646967657374223A22626233616562323134643164343433326136653633396235222C227374617465223A226465706C6F796564222C2273696E6365223A31372C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D2C226B6570745F6F7074696F6E73223A5B5D2C22666F726D65725F646967657374223A22626233616562323134643164343433326136653633396235222C22726561645F64696765737473223A5B22626233616562323134643164343433326136653633396235225D7D2C7B226B6579223A5B226E6F7661222C22706F7274225D2C22646967657374223A22653935343131666632633134653632343863613130336332222C227374617465223A226465706C6F796564222C2273696E6365223A31372C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D2C226B6570745F6F7074696F6E73223A5B5D2C22726561645F64696765737473223A5B22653935343131666632633134653632343863613130336332225D7D5D2C2269735F726573746F726564223A66616C73652C22636865636B223A7B7D2C22756E776174636865645F6964223A31372C22696E70757473223A5B5B5B5D2C22386633616336393963343030623761616466373136636562222C66616C73655D2C5B5B226E6F7661225D2C22356532323934356461343661323339386632353335623762222C66616C73655D2C5B5B226E6F7661222C22706F7274225D2C22646461326533353938653936633133386530626162383237222C66616C73655D5D2C2269735F6E6577223A66616C73652C22756E7665726966696564223A6E756C6C7D',666267313,0,0,2,0,0,0);
+INSERT INTO "tracked_nodes" VALUES(5,'2',X'7B226B657973223A5B7B226B6579223A5B226E6F7661225D2C22646967657374223A22626233616562323134643164343433326136653633396235222C227374617465223A226E6F74206465706C6F796564222C2273696E6365223A31372C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D2C226B6570745F6F7074696F6E73223A5B5D2C22666F726D65725F646967657374223A22626233616562323134643164343433326136653633396235222C22726561645F64696765737473223A5B5D7D2C7B226B6579223A5B226E6F7661222C22706F7274225D2C22646967657374223A22653935343131666632633134653632343863613130336332222C227374617465223A226E6F74206465706C6F796564222C2273696E6365223A31372C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D2C226B6570745F6F7074696F6E73223A5B5D2C22726561645F64696765737473223A5B5D7D5D2C2269735F726573746F726564223A66616C73652C22636865636B223A7B2270656E64696E67223A5B5B226E6F7661225D2C5B226E6F7661222C22706F7274225D5D2C22756E747261636B6564223A5B5D7D2C22756E776174636865645F6964223A31372C22696E70757473223A5B5B5B5D2C22393066303362643233663561356465336636383061636234222C66616C73655D2C5B5B226E6F7661225D2C22633765313437633830663937343663666635333837373664222C66616C73655D2C5B5B226E6F7661222C22706F7274225D2C22666461623764653630323033323666343966663838366465222C66616C73655D5D2C2269735F6E6577223A66616C73652C22756E7665726966696564223A6E756C6C7D',2103702007,2,0,0,0,0,0);
+INSERT INTO "tracked_nodes" VALUES(5,'3',X'7B226B657973223A5B7B226B6579223A5B226E6F7661225D2C22646967657374223A22626233616562323134643164343433326136653633396235222C227374617465223A226465706C6F796564222C2273696E6365223A31372C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D2C226B6570745F6F7074696F6E73223A5B5D2C22726561645F64696765737473223A5B22626233616562323134643164343433326136653633396235225D7D5D2C2269735F726573746F726564223A66616C73652C22636865636B223A7B7D2C22756E776174636865645F6964223A31332C22696E70757473223A5B5B5B5D2C22393066303362643233663561356465336636383061636234222C66616C73655D2C5B5B226E6F7661225D2C22346235306236643430616265376230336137316636663565222C66616C73655D2C5B5B226E6F7661222C22706F7274225D2C22356435366561653830663636646534373437653834653332222C66616C73655D5D2C2269735F6E6577223A66616C73652C22756E7665726966696564223A6E756C6C7D',627016517,0,0,1,0,0,0);
+CREATE TABLE watch_rounds (
+	environment INTEGER NOT NULL, 
+	started DOUBLE NOT NULL, 
+	finished DOUBLE NOT NULL, 
+	outcome TEXT NOT NULL, 
+	text TEXT NOT NULL, 
+	last_completed DOUBLE, 
+	nodes INTEGER, 
+	overrides INTEGER, 
+	expiring INTEGER, 
+	CONSTRAINT pk_watch_rounds PRIMARY KEY (environment)
+);
+CREATE TABLE withheld (
+	id INTEGER NOT NULL, 
+	digest TEXT NOT NULL, 
+	environment INTEGER, 
+	run TEXT, 
+	recorded_at DOUBLE NOT NULL, 
+	changes BLOB, 
+	author TEXT, 
+	approved_at DOUBLE, 
+	consumed_by TEXT, 
+	runs INTEGER DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_withheld PRIMARY KEY (id)
+);
+CREATE INDEX records_by_number ON records (number);
+CREATE INDEX records_by_node ON records (node);
+CREATE INDEX runs_by_environment ON runs (environment, number);
+CREATE INDEX runs_by_number ON runs (number);
+CREATE INDEX findings_by_environment ON findings (environment, resolved_at);
+CREATE INDEX ix_tenants_purge_after ON tenants (purge_after);
+CREATE INDEX ix_tenant_holdings_environment ON tenant_holdings (environment);
+CREATE UNIQUE INDEX uq_tenant_holdings_home ON tenant_holdings (environment) WHERE home;
+CREATE INDEX ix_tenant_resources_holding_name ON tenant_resources (holding, name);
+CREATE INDEX ix_tenant_former_homes_resource ON tenant_former_homes (resource);
+CREATE INDEX ix_tenant_former_holders_holding ON tenant_former_holders (holding);
+CREATE INDEX ix_tenant_audit_tenant_number ON tenant_audit (tenant, number);
+CREATE INDEX ix_tenant_status_turns_polled_at ON tenant_status_turns (polled_at);
+CREATE INDEX ix_tenant_ended_sessions_until ON tenant_ended_sessions (until);
+DELETE FROM "sqlite_sequence";
+INSERT INTO "sqlite_sequence" VALUES('tenants',1);
+INSERT INTO "sqlite_sequence" VALUES('tenant_audit',3);
+INSERT INTO "sqlite_sequence" VALUES('tenant_holdings',1);
+INSERT INTO "sqlite_sequence" VALUES('tenant_outbox',1);
+INSERT INTO "sqlite_sequence" VALUES('tenant_resources',3);
+COMMIT;
