@@ -19,7 +19,7 @@ from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides import raw_edits
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult
-from configdb_sync.core.overrides.rules import NO_RULES, DamagedRulesError
+from configdb_sync.core.overrides.rule_set import NO_RULES, DamagedRulesError
 from configdb_sync.core.overrides.secrets import mask_bookkeeping
 from configdb_sync.core.overrides.validation import Secret, check_value, unwrap_value
 from configdb_sync.core.overrides.view import OverrideView

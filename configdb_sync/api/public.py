@@ -29,6 +29,7 @@ from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, Unknown
 from configdb_sync.core.overrides.edits import NoSuchRuleError
 from configdb_sync.core.overrides.file import InvalidFileError
 from configdb_sync.core.overrides.file_edit import TakeoverError
+from configdb_sync.core.overrides.history_entries import ArchivedChange, ArchivedRule, Change
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawResult
 from configdb_sync.core.overrides.replacement import Replacement
@@ -40,7 +41,8 @@ from configdb_sync.core.overrides.results import (
     RemovedOverride,
     ValueChange,
 )
-from configdb_sync.core.overrides.rules import ArchivedChange, ArchivedRule, Change, DamagedRulesError, Rule, Scope
+from configdb_sync.core.overrides.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
 from configdb_sync.core.overrides.validation import (
     InvalidRuleError,

@@ -53,7 +53,7 @@ from configdb_sync.core.deploy.show.report_text import (
 )
 from configdb_sync.core.deploy.verify.health import HealthWait
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
-from configdb_sync.core.overrides.rules import FailedValue
+from configdb_sync.core.overrides.failures import FailedValue
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import SettingsError

@@ -30,7 +30,8 @@ from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, 
 from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.file_edit import describe_origin
-from configdb_sync.core.overrides.rules import ArchivedChange, ArchivedRule, Change, Rule
+from configdb_sync.core.overrides.history_entries import ArchivedChange, ArchivedRule, Change
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change

@@ -191,14 +191,10 @@ def _lock_and_check_key_unused(database_info: _EncryptableDatabase, key: keyring
 def _count_values(database_info: _EncryptableDatabase) -> Mapping[str | None, int]:
     """Count a database's values per encryption key ID.
 
-    The keys themselves are not required. A database without configdb-sync's tables is left unchanged.
+    The database is neither created nor migrated, so the keys themselves are not required.
     """
     url = database_info.url_without_keys.render_as_string(hide_password=False)
     with closing(Database(url, description=database_info.kind.description)) as database:
-        table_names = database.read(lambda connection: sa.inspect(connection).get_table_names())
-        if not any(table.name in table_names for table in database_info.kind.tables.encrypted_tables):
-            return {}
-        bootstrap.migrate(database, database_info.kind.tables)
         return conversion.count_values_by_key(database, database_info.kind.tables)
 
 

@@ -10,7 +10,7 @@ from configdb_sync import errors
 from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.overrides.file_edit import TakeoverError
-from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.core.overrides.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.validation import RuleConflictError
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.operations.status.errors import StatusNotFoundError

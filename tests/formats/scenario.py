@@ -24,19 +24,11 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
 from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.failures import ChangedLeaf, ChangedValue, FailedChange, Failure
 from configdb_sync.core.overrides.hold_editor import HoldEditor
+from configdb_sync.core.overrides.holds import Copies, Hold
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import (
-    ALL_NODES,
-    ChangedLeaf,
-    ChangedValue,
-    Copies,
-    FailedChange,
-    Failure,
-    Hold,
-    Rule,
-    Scope,
-)
+from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange, UnverifiedKey
 from configdb_sync.infrastructure.http.transport import HttpResponse

@@ -8,6 +8,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
 from datetime import datetime
 from functools import cache, partial
 from typing import TypeVar
@@ -106,7 +107,7 @@ def build_view(session: Session, client: ConfigDBClient, environment_id: int) ->
 def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideStorage) -> _ViewT:
     environment_id = storage.environment_id
     return create(
-        storage,
+        replace(storage, clock=session.clock),
         session.load_inventory(storage.client, environment_id),
         session.masker,
         session.clock.now(),

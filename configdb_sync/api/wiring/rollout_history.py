@@ -18,7 +18,7 @@ from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.run import Run

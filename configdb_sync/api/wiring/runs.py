@@ -172,6 +172,7 @@ def open_run(
 
 def _update_holds(session: Session, environment_id: int, check_writable: Callable[[str], None]) -> None:
     with open_editor(session, environment_id, check_writable=check_writable) as editor:
+        editor.storage.store_converted_holds()
         editor.change_holds(HoldRequest(HoldEditor.update))
 
 

@@ -79,7 +79,8 @@ class SessionHooks:
             # Run these checks first, so that a write is rejected if it could not be recorded in the history.
             check_reason(authorship.comment)
             editor.check_writable(address.data_source)
-            editor.read_rules()
+            if editor.read_rules().holds:
+                editor.storage.store_converted_holds()
             before, old_rendered = documents.read(address, kind)
             warnings: list[str] = []
             yield warnings

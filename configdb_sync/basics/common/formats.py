@@ -1,7 +1,7 @@
 """Version numbers of the formats that configdb-sync stores.
 
-``docs/design/storage.md`` describes each format. When you change a released format, increment its version and keep
-support for reading all released versions.
+``docs/design/storage.md`` describes each format. When you change a released format, increment its version and convert
+the released versions: ConfigDB's documents in ``core.overrides.conversion``, and the databases in a migration.
 
 Reading data that has a newer format version raises an error. Without this check, an older release could mistake the
 data for damaged or empty data and overwrite it.
@@ -59,8 +59,8 @@ ENVIRONMENT_BOOKKEEPING = StoredFormat("the environment's bookkeeping document i
 # The other keys in this document are data source names. They cannot start with a slash, so "/version" cannot collide.
 NODE_BOOKKEEPING = StoredFormat("the node's bookkeeping document in ConfigDB", 2, key="/version")
 # This version also covers the archive of older changes, which is read only after the rules.
-RULES = StoredFormat("the rules document in ConfigDB", 4)
-LEDGER = StoredFormat("the node's ledger in ConfigDB", 2)
+RULES = StoredFormat("the rules document in ConfigDB", 5)
+LEDGER = StoredFormat("the node's ledger in ConfigDB", 3)
 
 STATE_DIRECTORY = StoredFormat("the state directory", 1)
 SERVICE_FINGERPRINTS = StoredFormat("the service fingerprint file", 1)

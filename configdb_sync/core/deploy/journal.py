@@ -194,18 +194,13 @@ class RolloutJournal:
         if body is None:
             return JournalEntry()
         try:
-            entry = msgspec.json.decode(body, type=JournalEntry)
+            return msgspec.json.decode(body, type=JournalEntry)
         except msgspec.DecodeError:
             raise DamagedStateError(
                 f"the rollout journal of environment {self.environment_id} is damaged",
                 hint=f"restore a backup, or delete this environment's row from the table {ROLLOUTS.name} of the"
                 " state database",
             ) from None
-        # Up to version 0.1.1, a batch could be limited to specific tasks. Drop the transaction ID of such a batch. The
-        # transaction is then still monitored and its nodes are checked, but no key is marked as deployed.
-        if entry.open_batch and msgspec.json.decode(body)["open_batch"]["batch"].get("tasks") is not None:
-            return replace(entry, open_batch=replace(entry.open_batch, id=None))
-        return entry
 
     def _store(self, connection: sa.Connection, entry: JournalEntry) -> None:
         body = msgspec.json.encode(entry, order="deterministic")

@@ -14,10 +14,17 @@ from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import replace_value
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.hold_editor import ROLLOUT_ACTIONS
+from configdb_sync.core.overrides.history_entries import (
+    FAILURE_ACTION,
+    MAX_HISTORY,
+    ArchivedChange,
+    BlockChange,
+    Change,
+)
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
-from configdb_sync.core.overrides.rules import MAX_HISTORY, ArchivedChange, BlockChange, Change, Rule, RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
 
@@ -50,7 +57,7 @@ def find_change(rule_set: RuleSet, changes: Iterable[Change], revision: int | No
 def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: int | None) -> Change:
     """Like ``find_change``, but exclude rollout results. A failed value is released by a retry, not by an undo."""
     if revision is None:
-        changes = (change for change in reversed(rule_set.history) if change.action not in ROLLOUT_ACTIONS)
+        changes = (change for change in reversed(rule_set.history) if change.action != FAILURE_ACTION)
         return find_change(rule_set, changes, None)
     change = find_change(rule_set, storage.iter_changes(rule_set), revision)
     if isinstance(change, ArchivedChange):
@@ -58,7 +65,7 @@ def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: 
             f"change {revision} is too old to be undone: only the last {MAX_HISTORY} changes keep their values",
             hint=f"set the earlier values manually; `configdb-sync history show {revision}` lists the keys",
         )
-    if change.action in ROLLOUT_ACTIONS:
+    if change.action == FAILURE_ACTION:
         raise SettingsError(
             f"change {revision} records the outcome of a rollout, and cannot be undone",
             hint="undo the change that set the value, or try the value again with `configdb-sync deploy --retry`",

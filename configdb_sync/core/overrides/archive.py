@@ -23,7 +23,8 @@ from configdb_sync.basics.common.names import HISTORY_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import VALUES, DocumentAddress
-from configdb_sync.core.overrides.rules import MAX_KEPT_CHANGES, ArchivedChange, RuleSet
+from configdb_sync.core.overrides.history_entries import MAX_KEPT_CHANGES, ArchivedChange
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.errors import ConfigDBError
 
 _LOG = logging.getLogger(__name__)

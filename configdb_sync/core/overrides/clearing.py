@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from configdb_sync.configdb.client.model import OVERRIDES
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawEdit, RawEditor, RawResult
 from configdb_sync.core.overrides.results import ChangeResult
-from configdb_sync.core.overrides.rules import Change
 from configdb_sync.errors import PlanChangedError
 
 _NO_UNDO_WARNING = (

@@ -13,7 +13,8 @@ from collections.abc import Mapping
 from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.rendering import Rendering, find_conflicts, find_target_sources
-from configdb_sync.core.overrides.rules import Rule, RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.states import State
 
 _LOG = logging.getLogger(__name__)

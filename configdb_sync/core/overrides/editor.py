@@ -22,7 +22,8 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides import validation
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
-from configdb_sync.core.overrides.hold_editor import FAILURE_ACTION, HoldEditor
+from configdb_sync.core.overrides.history_entries import FAILURE_ACTION, BlockChange, Change
+from configdb_sync.core.overrides.hold_editor import HoldEditor
 from configdb_sync.core.overrides.holds import HoldSummary
 from configdb_sync.core.overrides.mapping_warnings import find_rule_mapping_warnings
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -35,15 +36,8 @@ from configdb_sync.core.overrides.rule_readers import (
     find_reader_warnings,
     list_reading_tasks,
 )
-from configdb_sync.core.overrides.rules import (
-    NO_RULES,
-    BlockChange,
-    Change,
-    DamagedRulesError,
-    Rule,
-    RuleSet,
-    Scope,
-)
+from configdb_sync.core.overrides.rule_set import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.secrets import is_secret_key
 from configdb_sync.core.overrides.storage import check_rules_exist
 from configdb_sync.core.overrides.tracking.observations import ChangedNode
@@ -229,7 +223,7 @@ class OverrideEditor(OverrideView):
         nodes = [node for node in self.inventory.nodes if request.node_ids is None or node.id in request.node_ids]
         for _ in range(_MAX_TRIES):
             document, etag = self.storage.read_rules_document()
-            current = self._check_rules_not_lost(RuleSet.from_document(document))
+            current = self._check_rules_not_lost(self.storage.parse_rules(document))
             keys = request.keys | current.watched_keys
             node_data = list(self.read_nodes(nodes, keys))
             hold_editor = self._build_hold_editor(current, node_data)
@@ -271,7 +265,7 @@ class OverrideEditor(OverrideView):
     def _plan_change(self, request: ChangeRequest, rules_document: Document) -> _PlannedChange:
         """Apply a request to the stored rules in memory, validate the outcome against the nodes, and preview it."""
         try:
-            current, is_damaged = self._check_rules_not_lost(RuleSet.from_document(rules_document)), False
+            current, is_damaged = self._check_rules_not_lost(self.storage.parse_rules(rules_document)), False
         except DamagedRulesError:
             if not request.replace_damaged:
                 raise
@@ -301,11 +295,6 @@ class OverrideEditor(OverrideView):
         is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
         held = HoldSummary() if is_damaged else None
         if concerns_holds and is_changed:
-            if any(hold.old_values for hold in current.holds):
-                # A hold from release 0.1.4 or earlier depends on the rules, so convert it before they change.
-                old_editor = self._build_hold_editor(current, node_data)
-                old_editor.update()
-                rule_set = old_editor.rule_set.apply(change)
             hold_editor = self._build_hold_editor(rule_set, node_data)
             hold_editor.update()
             rule_set, held = hold_editor.rule_set, hold_editor.summarize()

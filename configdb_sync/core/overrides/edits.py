@@ -11,7 +11,8 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_titl
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Names, parse_names
-from configdb_sync.core.overrides.rules import ALL_NODES, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
 from configdb_sync.core.overrides.validation import Proposal, RuleConflictError
 from configdb_sync.errors import SettingsError
 

@@ -31,9 +31,11 @@ from configdb_sync.core.overrides.file import (
     parse_file,
 )
 from configdb_sync.core.overrides.file_edit import FileEdit
+from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.openstack_config import list_superseded_keys
 from configdb_sync.core.overrides.results import ApplyResult
-from configdb_sync.core.overrides.rules import NO_RULES, Change, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.service_options import restore_spelling
 from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
 from configdb_sync.core.overrides.view import OverrideView

@@ -13,7 +13,9 @@ from datetime import datetime
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.core.inventory.keys import NotAMappingError, is_overlapping, is_prefix, replace_value
-from configdb_sync.core.overrides.rules import Change, Rule, RuleID, RuleSet
+from configdb_sync.core.overrides.history_entries import Change
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule, RuleID
 from configdb_sync.core.overrides.validation import Proposal
 from configdb_sync.errors import SettingsError
 

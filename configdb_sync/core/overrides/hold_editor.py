@@ -21,41 +21,28 @@ This module performs no I/O.
 from __future__ import annotations
 
 import logging
-from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
+from datetime import datetime
 from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
+from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves, overlaps_any
-from configdb_sync.core.overrides.holds import HoldSummary, apply_holds, select_overlapping
+from configdb_sync.core.overrides.failures import ChangedLeaf, ChangedValue, FailedChange, Failure
+from configdb_sync.core.overrides.hold_copies import group_copies, select_copies, sort_ids
+from configdb_sync.core.overrides.holds import Hold, HoldSummary, apply_holds, select_overlapping
 from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import Rendering, is_for_missing_service, render, render_overrides
-from configdb_sync.core.overrides.rules import (
-    ALL_NODES,
-    ChangedLeaf,
-    ChangedValue,
-    Copies,
-    FailedChange,
-    Failure,
-    Hold,
-    Override,
-    RuleSet,
-)
+from configdb_sync.core.overrides.rendering import Rendering, render, render_overrides
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import ALL_NODES, Override
 from configdb_sync.core.overrides.service_options import strip_ensure_present
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE
-
-FAILURE_ACTION = "failure"
-"""The action of the history entry that records a failure."""
-
-ROLLOUT_ACTIONS = FAILURE_ACTION, "retry"
-"""The actions of history entries that are written by rollouts. Only release 0.1.2 wrote ``retry``."""
 
 KeyDigests: TypeAlias = Mapping[str, Mapping[KeyPath, str]]
 """The digests that identify the keys' values (see ``KeyDeployment.digest``), by node ID and key."""
@@ -88,7 +75,6 @@ class HoldEditor:
         """Handle a change of the overrides, which may correct a failed value, set it again, or return to the copies."""
         failures = (replace(old, is_corrected=bool(self._list_abandoned(old))) for old in self.rule_set.failures)
         self.rule_set = replace(self.rule_set, failures=tuple(failures))
-        self._set_holds(self._convert_old_hold(hold) if hold.old_values else hold for hold in self.rule_set.holds)
         self._set_holds(filter(self._is_needed, self.rule_set.holds))
         for change in self.rule_set.failures:
             if exposed_ids := {node_id for node_id in self._nodes if self._is_exposed(node_id, change)}:
@@ -129,7 +115,7 @@ class HoldEditor:
 
         def free(hold: Hold) -> Hold:
             admitted_ids = (node_id for node_id, holds in failed_holds.items() if is_retry or hold not in holds)
-            return replace(hold, free_ids=_sort_ids({*hold.free_ids, *admitted_ids}))
+            return replace(hold, free_ids=sort_ids({*hold.free_ids, *admitted_ids}))
 
         self._set_holds(map(free, self.rule_set.holds))
 
@@ -202,7 +188,7 @@ class HoldEditor:
 
         def drop_copies(hold: Hold) -> Hold:
             default, *groups = hold.copies
-            groups = [replace(group, node_ids=_sort_ids({*group.node_ids} - {*reinstalled_ids})) for group in groups]
+            groups = [replace(group, node_ids=sort_ids({*group.node_ids} - {*reinstalled_ids})) for group in groups]
             return replace(hold, copies=(default, *(group for group in groups if group.node_ids)))
 
         self._withdraw(reinstalled_ids)
@@ -256,12 +242,9 @@ class HoldEditor:
         """Return whether a hold belongs to a running rollout, or keeps a change from an existing or a future node."""
         is_running = any(overlaps_any(value.key, hold.keys) for value in self.rule_set.rollout_values)
         # The only nodes in a rule's scope may have been deleted, and their replacements must not get a failed value.
-        rules = filter(self._is_unproven, select_overlapping(self.rule_set.rules, hold.keys))
+        rules = filter(self.rule_set.is_unproven, select_overlapping(self.rule_set.rules, hold.keys))
         is_vacant = any(not any(rule.applies_to(data.node) for data in self._nodes.values()) for rule in rules)
         return is_running or is_vacant or bool(self._list_waiting_keys(hold))
-
-    def _is_unproven(self, override: Override) -> bool:
-        return any(value.is_partly_set_by(override) for value in self.rule_set.unproven_values)
 
     def _is_free(self, node_id: str, keys: Collection[KeyPath]) -> bool:
         """Return whether there are holds on ``keys``, and a batch has freed the node from all of them."""
@@ -296,13 +279,14 @@ class HoldEditor:
         """Create a hold for those ``keys`` that have none."""
         held_keys = [key for hold in self.rule_set.holds for key in hold.keys]
         if new_keys := sorted(key for key in keys if not any(is_prefix(held_key, key) for held_key in held_keys)):
-            copies = self._group_copies({node_id: self._find_previous(node_id, new_keys) for node_id in self._nodes})
+            previous = {node_id: self._find_previous(node_id, new_keys) for node_id in self._nodes}
+            copies = group_copies(previous, self._nodes, self.rule_set)
             self._set_holds([*self.rule_set.holds, Hold(tuple(new_keys), copies, rollout_id=rollout_id)])
         for key in filter(self._deployed.missing.__contains__, new_keys):
             _LOG.warning(
                 "the deployed value of %s is not on record for %s, so the value in the Hiera files is held",
                 format_key(self._masker.mask_path(key)),
-                format_node_ids(_sort_ids(self._deployed.missing[key])),
+                format_node_ids(sort_ids(self._deployed.missing[key])),
             )
 
     def _hold_again(self, node_ids: Collection[str]) -> None:
@@ -313,42 +297,14 @@ class HoldEditor:
         """Return a hold that covers ``node_ids`` with the overrides that they use now."""
         if not node_ids:
             return hold
-        copies = {node_id: _select_copies(hold.get_copies(data.node), data) for node_id, data in self._nodes.items()}
+        copies = {node_id: select_copies(hold.get_copies(data.node), data) for node_id, data in self._nodes.items()}
         copies |= {node_id: {*self._render_in_use(node_id, hold.keys).used_overrides} for node_id in node_ids}
-        free_ids = _sort_ids({*hold.free_ids} - {*node_ids})
-        return replace(hold, copies=self._group_copies(copies, hold.copies[0]), free_ids=free_ids)
-
-    def _group_copies(self, copies: Mapping[str, set[Override]], default: Copies | None = None) -> tuple[Copies, ...]:
-        """Return the value for ``Hold.copies`` that gives each node its overrides."""
-        default = default or self._choose_default(copies.values())
-        groups: dict[Copies, list[str]] = defaultdict(list)
-        for node_id, overrides in copies.items():
-            if overrides != _select_copies(default, self._nodes[node_id]):
-                groups[Copies.build(overrides)].append(node_id)
-        return (default, *(replace(group, node_ids=_sort_ids(node_ids)) for group, node_ids in groups.items()))
-
-    def _choose_default(self, copies: Iterable[set[Override]]) -> Copies:
-        """Return the copies for nodes that are added later: the most common version of each override.
-
-        An override that sets a value of the rollout, or a failed value, is included only if all its nodes use it.
-        """
-        chosen: dict[object, Override] = {}
-        for override, count in Counter(override for overrides in copies for override in overrides).most_common():
-            applies = (_is_applicable(override, data) for data in self._nodes.values())
-            if not self._is_unproven(override) or count == sum(applies):
-                chosen.setdefault((override.id, override.data_source), override)
-        return Copies.build(chosen.values())
-
-    def _convert_old_hold(self, hold: Hold) -> Hold:
-        """Replace a hold from release 0.1.4 or earlier with one that gives all existing nodes the same values."""
-        renderings = self._render(replace(self.rule_set, holds=(replace(hold, free_ids=()),)))
-        free_ids = {*hold.free_ids, *(node_id for node_id, node in renderings.items() if not node.held.causes)}
-        copies = {node_id: select_overlapping(node.used_overrides, hold.keys) for node_id, node in renderings.items()}
-        return Hold(hold.keys, self._group_copies(copies), _sort_ids(free_ids), hold.rollout_id)
+        free_ids = sort_ids({*hold.free_ids} - {*node_ids})
+        return replace(hold, copies=group_copies(copies, self._nodes, self.rule_set, hold.copies[0]), free_ids=free_ids)
 
     def _withdraw(self, node_ids: Collection[str]) -> None:
         self._set_holds(
-            replace(hold, free_ids=_sort_ids({*hold.free_ids} - {*node_ids})) for hold in self.rule_set.holds
+            replace(hold, free_ids=sort_ids({*hold.free_ids} - {*node_ids})) for hold in self.rule_set.holds
         )
 
     def _add_failure(self, change: FailedChange, suspects: KeyDigests) -> None:
@@ -362,7 +318,7 @@ class HoldEditor:
             old, new = self._deployed.render_in_use(data, keys, [change]), self._deployed.render(data, keys, keys)
             values += (value for key in sorted(keys) for value in _iter_changed_values(key, old, new, self._masker))
         if values := list(dict.fromkeys([*change.values, *values])):
-            change = replace(change, values=tuple(values), node_ids=_sort_ids({*change.node_ids}))
+            change = replace(change, values=tuple(values), node_ids=sort_ids({*change.node_ids}))
             others = (
                 old
                 for old in self.rule_set.failures
@@ -399,7 +355,7 @@ class HoldEditor:
         for change in self.rule_set.failures:
             free_ids = (node_id for node_id in deployed_ids if self._is_free(node_id, change.keys))
             passed_ids = {node_id for node_id in free_ids if any(map(self._without_holds[node_id].has, change.values))}
-            remaining_ids = _sort_ids({*change.node_ids} - passed_ids)
+            remaining_ids = sort_ids({*change.node_ids} - passed_ids)
             if not passed_ids or (self._nodes.keys() & remaining_ids & {*change.failure.node_ids}):
                 failures.append(replace(change, node_ids=remaining_ids))
             elif values := self._list_abandoned(change):
@@ -428,13 +384,14 @@ def _iter_changed_values(key: KeyPath, old: Rendering, new: Rendering, masker: M
             return
 
 
-def _is_applicable(override: Override, data: NodeData) -> bool:
-    return override.applies_to(data.node) and not is_for_missing_service(data, override)
+def may_need_update(rule_set: RuleSet, read_raw: Callable[[], Iterable[Override]], now: datetime) -> bool:
+    """Return whether a sync must update the holds first. This is a quick test that does not read any node.
 
-
-def _select_copies(copies: Copies, data: NodeData) -> set[Override]:
-    return {override for override in copies.overrides if _is_applicable(override, data)}
-
-
-def _sort_ids(node_ids: Iterable[str]) -> tuple[str, ...]:
-    return tuple(sorted(node_ids, key=natural_sort_key))
+    A failed value can come and go without a command, when a rule expires or another tool writes to an external
+    ConfigDB. ``read_raw`` returns the environment's raw overrides.
+    """
+    if rule_set.holds or not rule_set.failures:
+        return bool(rule_set.holds)
+    values, overrides = rule_set.unproven_values, [*rule_set.list_possible_rules(now), *read_raw()]
+    removed_keys = {value.key for value in values if value.removed_scope} - {override.key for override in overrides}
+    return any(map(rule_set.is_unproven, overrides)) or bool(removed_keys)

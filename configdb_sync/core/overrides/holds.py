@@ -18,26 +18,19 @@ This module performs no I/O.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
-from datetime import datetime
-from typing import NamedTuple
+from functools import cached_property
+from typing import Annotated, NamedTuple
+
+import msgspec
 
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import overlaps_any
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.failures import ChangedValue, FailedValue, Failure
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import (
-    ALL_NODES,
-    ChangedValue,
-    Copies,
-    FailedValue,
-    Failure,
-    Hold,
-    Override,
-    Rule,
-    RuleSet,
-)
+from configdb_sync.core.overrides.rules import Override, Rule
 
 FAILURE_HINT = "correct the change, or try it again with `configdb-sync deploy --retry`"
 UNFINISHED_HINT = "if no rollout is running, continue with `configdb-sync deploy`"
@@ -48,49 +41,14 @@ NOT_HELD = "Fuel can still apply it to more nodes"
 def apply_holds(overrides: Collection[Override], holds: Iterable[Hold], node: Node) -> Collection[Override]:
     """Return a node's overrides, with copies in place of those that overlap a key that is held on the node."""
     for hold in (hold for hold in holds if node.id not in hold.free_ids):
-        copies = hold.get_copies(node)
-        if hold.old_values:
-            values = [value for value in hold.old_values if (value.removed_scope or ALL_NODES).matches(node)]
-            overrides = _apply_old_hold(overrides, values, copies)
-        else:
-            overrides = [*(other for other in overrides if not overlaps_any(other.key, hold.keys)), *copies.overrides]
+        unheld = (override for override in overrides if not overlaps_any(override.key, hold.keys))
+        overrides = [*unheld, *hold.get_copies(node).overrides]
     return [override for override in overrides if override.applies_to(node)]
-
-
-def _apply_old_hold(
-    overrides: Collection[Override], values: Collection[ChangedValue], copies: Copies
-) -> list[Override]:
-    """Apply a hold that release 0.1.4 or earlier stored. It affects only the overrides that would set its values."""
-    changed = [other for other in overrides if isinstance(other, Rule) or other.digest not in copies.raw_digests]
-    setters = [override for override in changed if any(value.is_partly_set_by(override) for value in values)]
-    keys = {override.key for override in setters} | _list_removed_keys(values, overrides)
-    ignored = {*setters, *(rule for rule in overrides if isinstance(rule, Rule) and rule.key in keys)}
-    return [
-        *(other for other in overrides if other not in ignored),
-        *(rule for rule in copies.rules if rule.key in keys),
-    ]
-
-
-def _list_removed_keys(values: Iterable[ChangedValue], overrides: Iterable[Override]) -> set[KeyPath]:
-    return {value.key for value in values if value.removed_scope} - {override.key for override in overrides}
 
 
 def select_overlapping(overrides: Iterable[Override], keys: Collection[KeyPath]) -> set[Override]:
     """Return the overrides that overlap one of ``keys``."""
     return {override for override in overrides if overlaps_any(override.key, keys)}
-
-
-def may_need_update(rule_set: RuleSet, read_raw: Callable[[], Iterable[Override]], now: datetime) -> bool:
-    """Return whether a sync must update the holds first. This is a quick test that does not read any node.
-
-    A failed value can come and go without a command, when a rule expires or another tool writes to an external
-    ConfigDB. ``read_raw`` returns the environment's raw overrides.
-    """
-    if rule_set.holds or not rule_set.failures:
-        return bool(rule_set.holds)
-    values, overrides = rule_set.unproven_values, [*rule_set.list_possible_rules(now), *read_raw()]
-    is_set = any(value.is_partly_set_by(override) for value in values for override in overrides)
-    return is_set or bool(_list_removed_keys(values, overrides))
 
 
 @dataclass(frozen=True)
@@ -172,3 +130,53 @@ def describe_unstoppable(address: RawAddress) -> str:
         f"{NOT_HELD}, because this kind of raw override cannot be held; restore its previous value, or"
         f" remove it with {format_removal_command(address)}"
     )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Copies:
+    """Copies of rules and raw overrides. A rule stays active after it expires, or the nodes would change.
+
+    Attributes:
+        node_ids: The nodes that keep these copies in a hold.
+    """
+
+    node_ids: tuple[str, ...] = ()
+    rules: tuple[Rule, ...] = ()
+    raw: tuple[RawOverride, ...] = ()
+
+    @classmethod
+    def build(cls, overrides: Collection[Override]) -> Copies:
+        """Copy overrides in a fixed order."""
+        rules = sorted((rule for rule in overrides if isinstance(rule, Rule)), key=lambda rule: rule.precedence)
+        raw = (RawOverride(raw.address, raw.value) for raw in overrides if isinstance(raw, RawOverride))
+        return cls(rules=tuple(rules), raw=tuple(sorted(raw, key=lambda raw: raw.address)))
+
+    @property
+    def overrides(self) -> tuple[Override, ...]:
+        """The raw overrides and the rules."""
+        return (*self.raw, *self.rules)
+
+
+@dataclass(frozen=True)
+class Hold:
+    """Keys whose overrides must not change on a node until a rollout reaches it.
+
+    Attributes:
+        copies: The overrides that overlapped the keys. The first item applies to all nodes that no other item lists,
+            including nodes that are added later.
+        free_ids: The nodes that are not held, because their batch has started and has not failed.
+        rollout_id: The rollout that created the hold. Empty if a failed value caused it.
+    """
+
+    keys: tuple[Annotated[KeyPath, msgspec.Meta(min_length=1)], ...]
+    copies: Annotated[tuple[Copies, ...], msgspec.Meta(min_length=1)]
+    free_ids: tuple[str, ...] = ()
+    rollout_id: str = ""
+
+    def get_copies(self, node: Node) -> Copies:
+        """Return the item of ``copies`` that a node uses. It may include overrides for other nodes."""
+        return self._copies_by_node.get(node.id, self.copies[0])
+
+    @cached_property
+    def _copies_by_node(self) -> Mapping[str, Copies]:
+        return {node_id: copies for copies in self.copies for node_id in copies.node_ids}

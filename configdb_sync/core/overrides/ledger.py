@@ -93,13 +93,11 @@ class Ledger:
         revision: The revision of the rules that was last rendered.
         rendered: The blocks that were rendered from rules or inherited overrides, or are about to be written. Every
             other block is a raw override.
-        pending: The blocks that release 0.1.4 or earlier was about to write when it was interrupted.
         synced: Digests of the overridden keys in the files after the last sync. See ``tracking.pending.digest_files``.
     """
 
     revision: int = 0
     rendered: frozenset[BlockDigest] = frozenset()
-    pending: frozenset[BlockDigest] = frozenset()
     synced: frozenset[KeyDigest] = frozenset()
     held_back: frozenset[HeldBackValue] = frozenset()
     copied: frozenset[CopiedValue] = frozenset()
@@ -108,7 +106,7 @@ class Ledger:
 
     @classmethod
     def from_document(cls, document: Document) -> Ledger:
-        """Parse a stored ledger. Raises ``NewerFormatError``.
+        """Parse a ledger of the current format. Raises ``NewerFormatError``.
 
         Damaged fields are ignored, and the remaining fields are kept. Ignoring a field never deletes an override,
         because a block that is missing from the ledger is treated as a raw override and left unchanged. Any rules for
@@ -132,25 +130,19 @@ class Ledger:
         return formats.LEDGER.add_version(msgspec.json.decode(msgspec.json.encode(self, order="deterministic")))
 
     @property
-    def blocks(self) -> frozenset[BlockDigest]:
-        """All rendered blocks, including those that may not have been written to ConfigDB yet."""
-        return self.rendered | self.pending
-
-    @property
     def needs_rules(self) -> bool:
         """Whether the node has blocks that were rendered while the environment had a rules document.
 
         If this is true and the document is missing, the rules have been lost. Rendered blocks alone would not prove a
         loss, because they can also be copies of raw overrides that the node inherits from the environment.
         """
-        return bool(self.revision and self.blocks)
+        return bool(self.revision and self.rendered)
 
     def without_blocks(self, data_source: str, keys: Collection[str]) -> Ledger:
         """Return a copy of the ledger without these blocks, so that they are treated as raw overrides."""
-        released_blocks = {block for block in self.blocks if block.data_source == data_source and block.key in keys}
-        return replace(self, rendered=self.rendered - released_blocks, pending=self.pending - released_blocks)
+        released_blocks = {block for block in self.rendered if block.data_source == data_source and block.key in keys}
+        return replace(self, rendered=self.rendered - released_blocks)
 
     def is_rendered(self, data_source: str, key: str, block: Json) -> bool:
         """Return whether a block at the node's level was rendered, rather than written as a raw override."""
-        block_digest = BlockDigest(data_source, key, compute_digest(block))
-        return block_digest in self.rendered or block_digest in self.pending
+        return BlockDigest(data_source, key, compute_digest(block)) in self.rendered

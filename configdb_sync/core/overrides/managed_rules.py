@@ -14,8 +14,10 @@ from enum import StrEnum
 
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.history_entries import ArchivedRule, Change
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rules import ArchivedRule, Change, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.tracking.states import NodeState, State
 
 

@@ -209,7 +209,6 @@ class NodeData:
             ledger = replace(
                 ledger,
                 rendered=frozenset(entry for entry in ledger.rendered if entry.key in keys),
-                pending=frozenset(entry for entry in ledger.pending if entry.key in keys),
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
         return cls(

@@ -14,10 +14,8 @@ from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.results import ValueChange
-from configdb_sync.core.overrides.rules import (
-    Rule,
-    RuleSet,
-)
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.service_options import find_changed_keys
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
@@ -57,7 +55,7 @@ class ValueChanges:
                 old_value = get_value(before, (source, *key))
                 new_value = get_value(after, (source, *key))
                 if old_value is ABSENT and (source, key) in rendering.implied:
-                    continue  # Version 0.1.0 rendered the same rule without `ensure: present`.
+                    continue  # `ensure: present` is added automatically, and is not the user's change.
                 hidden_by = _find_unchanged_winner(key, source, before, rendering)
                 change = self._get_or_create(source, key, old_value, new_value, hidden_by)
                 change.node_ids.append(rendering.data.node.id)

@@ -13,21 +13,12 @@ from datetime import datetime
 from functools import partial
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
-from configdb_sync.basics.hiera.layers import LayerBuilder
-from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
-from configdb_sync.core.inventory.storage import load_inventory
+from configdb_sync.core.overrides.failures import ChangedValue
+from configdb_sync.core.overrides.history_entries import ArchivedChange, ArchivedRule, Change
+from configdb_sync.core.overrides.holds import Copies
 from configdb_sync.core.overrides.rendering import find_target_sources
-from configdb_sync.core.overrides.rules import (
-    NO_RULES,
-    ArchivedChange,
-    ArchivedRule,
-    Change,
-    ChangedValue,
-    Copies,
-    DamagedRulesError,
-    Rule,
-    RuleSet,
-)
+from configdb_sync.core.overrides.rule_set import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import ConcurrentChangeError
 
@@ -60,7 +51,7 @@ def _purge_rules_document(
     if not document:
         return 0
     try:
-        current = RuleSet.from_document(document)
+        current = storage.parse_rules(document)
     except DamagedRulesError:
         if not purges_all_sources:
             raise
@@ -150,11 +141,7 @@ def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Ru
     """
     sources_by_rule = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
     if rules_without_source := rules - sources_by_rule.keys():
-        # The defaults are only placeholders. Rules can only exist after a sync, which stores the real settings.
-        inventory = load_inventory(
-            storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
-        )
-        for data in storage.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources)):
+        for data in storage.read_all_nodes():
             for rule in rules_without_source:
                 if rule.scope.matches(data.node):
                     sources_by_rule[rule].update(find_target_sources(data, rule))

@@ -26,11 +26,13 @@ from configdb_sync.configdb.client.preview import PreviewClient
 from configdb_sync.core.inventory.nodes import Node, UnknownNodeError
 from configdb_sync.core.overrides import validation
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.history_entries import BlockChange
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.raw_warnings import Warnings, find_edit_warnings
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.rules import BlockChange, Rule, RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.view import OverrideView
@@ -177,6 +179,7 @@ class RawEditor(RawDocuments):
         result = self._preview(edits, request)
         if editor.is_dry_run:
             return result
+        editor.storage.store_converted_holds()
         written_edits: list[DocumentEdit] = []
         try:
             for edit in edits:

@@ -26,11 +26,13 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_overlapping, is_prefix, replace_value
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
+from configdb_sync.core.overrides.failures import ChangedLeaf, ChangedValue
 from configdb_sync.core.overrides.holds import HeldChanges, apply_holds
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.node_services import is_service_missing
-from configdb_sync.core.overrides.rules import ChangedLeaf, ChangedValue, Override, Rule, RuleSet, select_active_rules
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Override, Rule, select_active_rules
 from configdb_sync.core.overrides.service_options import PRESENT, strip_ensure_present
 from configdb_sync.errors import ConcurrentChangeError
 

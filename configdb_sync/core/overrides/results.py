@@ -17,9 +17,11 @@ from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion
+from configdb_sync.core.overrides.failures import FailedValue
+from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import Change, FailedValue, Rule, Scope
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.tracking.progress import format_progress
 from configdb_sync.core.overrides.tracking.states import HELD, DeploymentState, NodeState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning
@@ -40,7 +42,7 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def label(self) -> str:
-        """The word for the state in text output. JSON reports a held override as "blocked", as 0.1.4 did."""
+        """The word for the state in text output. JSON reports a held override as "blocked"."""
         return HELD if self.failed or self.cause == UNFINISHED_CAUSE else self.state.value
 
 

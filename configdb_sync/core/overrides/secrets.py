@@ -21,7 +21,7 @@ from configdb_sync.basics.common.masking import MIN_COPY_LENGTH, Masker, Path, i
 from configdb_sync.basics.common.secret_patterns import find_labeled_secrets, is_secret_flag
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import get_value
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.overrides.service_options import iter_option_leaves
 
 _FIELDS_KEY = "masked_fields"

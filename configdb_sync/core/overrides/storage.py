@@ -11,29 +11,34 @@ import json
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 
 import msgspec
 
 from configdb_sync.basics.common import failpoints, formats
+from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.basics.common.jsonvalues import Document, Json, dumps, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath, parse_level_path
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, TaggedDocument
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.inventory.storage import load_inventory
+from configdb_sync.core.overrides import conversion
 from configdb_sync.core.overrides.archive import HistoryArchive
+from configdb_sync.core.overrides.history_entries import BlockID, Change
 from configdb_sync.core.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rules import NO_RULES, BlockID, Change, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.rule_set import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.secrets import build_masker
 from configdb_sync.errors import (
     ConcurrentChangeError,
@@ -61,12 +66,14 @@ def check_rules_exist(rule_set: RuleSet, ledger: Ledger) -> None:
 class OverrideStorage:
     """The overrides of one environment. Every method may raise ``ConfigDBError``.
 
-    ``definitions`` maps the environment's data sources, including ``bookkeeping``, to their IDs.
+    ``definitions`` maps the environment's data sources, including ``bookkeeping``, to their IDs. ``clock`` decides
+    which rules have expired when holds are converted.
     """
 
     client: ConfigDBClient
     environment_id: int
     definitions: Mapping[str, int]
+    clock: Clock = field(default_factory=SystemClock)
 
     @classmethod
     def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
@@ -120,7 +127,21 @@ class OverrideStorage:
         if BOOKKEEPING_DATA_SOURCE not in self.definitions:
             return NO_RULES
         document, _ = self.read_rules_document()
-        return RuleSet.from_document(document)
+        return self.parse_rules(document)
+
+    def parse_rules(self, document: Document) -> RuleSet:
+        """Parse a rules document of any format. Raises ``DamagedRulesError`` or ``NewerFormatError``."""
+        return conversion.parse_rules(document, self.read_all_nodes, self.clock.now())
+
+    def store_converted_holds(self) -> None:
+        """Store the holds in the current format, unless they have it already. The environment lock is required.
+
+        Their conversion depends on the nodes' values and raw overrides, so call this before changing either.
+        """
+        if BOOKKEEPING_DATA_SOURCE in self.definitions:
+            document, etag = self.read_rules_document()
+            if conversion.is_outdated(document) and (rule_set := self.parse_rules(document)).holds:
+                self.write_rules(rule_set, document, etag, has_history_entry=False)
 
     def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the rules document is unreadable or has been lost.
@@ -234,7 +255,7 @@ class OverrideStorage:
         """Return the ledger (the record of rendered and synced overrides) of the node at ``levels``."""
         if BOOKKEEPING_DATA_SOURCE not in self.definitions or not levels:
             return Ledger()
-        return Ledger.from_document(
+        return conversion.parse_ledger(
             self.client.get_overrides(self.environment_id, levels, self.definitions[BOOKKEEPING_DATA_SOURCE])
         )
 
@@ -253,7 +274,7 @@ class OverrideStorage:
         self._update_overrides_document(
             levels,
             BOOKKEEPING_DATA_SOURCE,
-            lambda document: update(Ledger.from_document(document)).to_document(),
+            lambda document: update(conversion.parse_ledger(document)).to_document(),
             reread=reread,
             known=known,
         )
@@ -286,7 +307,6 @@ class OverrideStorage:
         )
         added_blocks = new_blocks - ledger.rendered
         obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
-        finished_blocks = {block for block in ledger.pending if block.data_source in sources}
         if revision < ledger.revision and (added_blocks or obsolete_blocks):
             self._confirm_revision(revision)
         if added_blocks:
@@ -308,11 +328,11 @@ class OverrideStorage:
         def record_written_blocks(ledger: Ledger) -> Ledger:
             # Another master may have rendered the node in the meantime. Apply only the difference to the ledger, and
             # keep the entries for blocks that are still stored.
-            stored_blocks = self._select_stored_blocks(levels, (obsolete_blocks | finished_blocks) - new_blocks)
+            stored_blocks = self._select_stored_blocks(levels, obsolete_blocks)
             rendered = (ledger.rendered - obsolete_blocks) | written_blocks | stored_blocks
-            return replace(ledger, revision=revision, rendered=rendered, pending=ledger.pending - finished_blocks)
+            return replace(ledger, revision=revision, rendered=rendered)
 
-        is_changed = bool(changed_sources or added_blocks or obsolete_blocks or finished_blocks)
+        is_changed = bool(changed_sources or added_blocks or obsolete_blocks)
         if is_changed:
             self.update_ledger(levels, record_written_blocks, reread=True)
         return is_changed
@@ -355,14 +375,14 @@ class OverrideStorage:
     def check_unchanged(self, data: NodeData) -> None:
         """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""
         levels = data.node.levels
-        blocks = {entry for entry in self.read_ledger(levels).blocks if data.keys is None or entry.key in data.keys}
+        blocks = {entry for entry in self.read_ledger(levels).rendered if data.keys is None or entry.key in data.keys}
         # A block that was replaced between reading it and reading the ledger looks like a raw override.
         raw_blocks = {
             BlockDigest(raw.address.data_source, raw.address.key, compute_digest(raw.value))
             for raw in data.raw
             if raw.address.levels == levels
         }
-        if blocks != data.ledger.blocks or self._select_stored_blocks(levels, raw_blocks) != raw_blocks:
+        if blocks != data.ledger.rendered or self._select_stored_blocks(levels, raw_blocks) != raw_blocks:
             raise ConcurrentChangeError(
                 "someone else updated the node's overrides at the same time", hint="run `configdb-sync sync`"
             )
@@ -409,7 +429,7 @@ class OverrideStorage:
                     name: [_omit_etag(*level[name]) for level in documents_by_depth]
                     for name in source_order.data_sources
                 },
-                Ledger.from_document(ledger_document),
+                conversion.parse_ledger(ledger_document),
                 keys,
                 gaps=source_order.gaps,
                 missing_types=find_missing_types(node, source_order.facts.scope, node_hierarchy.option_types),
@@ -423,6 +443,12 @@ class OverrideStorage:
             }
             stored_ledger = dumps(ledger_document), ledger_etag
             yield replace(data, stored_overrides=stored_overrides, stored_ledger=stored_ledger)
+
+    def read_all_nodes(self, keys: Collection[str] | None = None) -> Iterator[NodeData]:
+        """Like ``read_nodes``, for every node of an environment that has rules."""
+        # The defaults are only placeholders. Rules can only exist after a sync, which stores the real settings.
+        inventory = load_inventory(self.client, self.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={})
+        return self.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources), keys)
 
     def has_overrides(self, levels: LevelPath) -> bool:
         """Return whether a level has a raw override, or a ledger (a record of rendered and synced overrides)."""

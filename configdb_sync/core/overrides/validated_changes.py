@@ -13,9 +13,10 @@ from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.overrides import option_validation
+from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.option_warning_cache import read_name_problems, update_name_problems
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rules import Change, Rule
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery

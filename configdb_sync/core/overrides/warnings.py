@@ -29,6 +29,7 @@ from configdb_sync.core.overrides.derived_values import (
 from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_desired_options
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.failures import FailedValue
 from configdb_sync.core.overrides.hidden_results import find_hidden_results
 from configdb_sync.core.overrides.holds import (
     FAILURE_HINT,
@@ -39,7 +40,8 @@ from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBa
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value, is_for_missing_service
-from configdb_sync.core.overrides.rules import FailedValue, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
 

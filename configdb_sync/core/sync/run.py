@@ -25,7 +25,7 @@ from configdb_sync.core.inventory.storage import (
     load_inventory,
     read_remembered_data_sources,
 )
-from configdb_sync.core.overrides.holds import may_need_update
+from configdb_sync.core.overrides.hold_editor import may_need_update
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
@@ -350,7 +350,7 @@ class Run(RunInputs):
         selected_ids = {node.id for node in select_nodes([*map(Node, node_ids)], options.nodes)}
         if options.within is not None:
             selected_ids &= options.within
-        remote = RemoteEnvironment(self.client, options, self.owners, self.masker.secret_fields)
+        remote = RemoteEnvironment(self.client, options, self.clock, self.owners, self.masker.secret_fields)
         remote.load()
         if remote.exists and not options.addresses.is_keyed_by_id:
             stored_nodes = self._load_inventory().nodes

@@ -49,7 +49,7 @@ class TableSet:
         return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
-STORE_TABLES = TableSet(_MIGRATIONS, "v0008", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet(_MIGRATIONS, "v0009", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
 """The tables of the state database."""
 
 
@@ -85,7 +85,7 @@ def open_and_migrate(
     """
     database = Database(url, description=description, connections=connections)
     try:
-        migrate(database, tables)
+        _migrate(database, tables)
         if tables.encrypted_tables:
             database.refresh_encryption = functools.partial(_refresh_encryption, database, tables)
             if not is_converting:
@@ -145,24 +145,24 @@ def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
         )
 
 
-def migrate(database: Database, tables: TableSet) -> None:
+def _migrate(database: Database, tables: TableSet) -> None:
     """Upgrade the tables to the newest revision if needed, and recreate their encryption triggers.
 
-    Migration does not require the encryption key. Raises ``StateError`` if the database cannot be used.
+    Raises ``StateError`` if the database cannot be used, or if its encryption key is missing.
     """
 
     def upgrade_if_needed() -> None:
-        revision = _read_schema_version(database, tables)
-        if revision == tables.head:
-            return
-        if match := _REVISION.fullmatch(revision or ""):
-            tables.stored_format.check_version(int(match[1]), database.description)
+        with database.connect() as connection:
+            if read_revision(connection, tables, database.description) == tables.head:
+                return
         with _lock_sqlite_and_enable_wal(database), database.transaction() as connection:
             if database.is_postgresql:
                 lock_schema(connection)
                 COMMITS.create(connection, checkfirst=True)
+            state = encryption.read_encryption_state(connection, tables.version_table)
+            encryption.configure_cipher(database.cipher, state)  # A migration may rewrite encrypted columns.
             _run_alembic_upgrade(connection, tables, database.description)
-            if (state := encryption.read_encryption_state(connection, tables.version_table)) is not None:
+            if state is not None:
                 for table in tables.encrypted_tables:
                     encryption.create_triggers(connection, table, encrypted=state.encrypted)
 
@@ -174,15 +174,18 @@ def migrate(database: Database, tables: TableSet) -> None:
         raise StateError(f"cannot use {database.description} {url}: {reason}", hint="check the database URL") from error
 
 
-def _read_schema_version(database: Database, tables: TableSet) -> str | None:
-    with database.connect() as connection:
-        inspector = sa.inspect(connection)
-        if not inspector.has_table(tables.version_table):
-            return None
-        if database.is_postgresql and not inspector.has_table(COMMITS.name):
-            return None
-        query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
-        return connection.execute(query).scalar()
+def read_revision(connection: Connection, tables: TableSet, description: str) -> str | None:
+    """Return the tables' revision, or None if they are not completely created. Raises ``NewerFormatError``."""
+    inspector = sa.inspect(connection)
+    if not inspector.has_table(tables.version_table):
+        return None
+    if connection.dialect.name == "postgresql" and not inspector.has_table(COMMITS.name):
+        return None
+    query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
+    revision: str | None = connection.execute(query).scalar()
+    if match := _REVISION.fullmatch(revision or ""):
+        tables.stored_format.check_version(int(match[1]), description)
+    return revision
 
 
 @contextlib.contextmanager

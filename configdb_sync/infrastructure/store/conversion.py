@@ -18,7 +18,7 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.basics.common.jsonvalues import decompress
 from configdb_sync.infrastructure.store import encryption
-from configdb_sync.infrastructure.store.bootstrap import TableSet, lock_schema
+from configdb_sync.infrastructure.store.bootstrap import TableSet, lock_schema, read_revision
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.encryption import (
     EncryptedTable,
@@ -87,12 +87,17 @@ def convert_database(
 
 
 def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | None, int]:
-    """Return the number of stored values for each key ID. Plaintext values are counted under None."""
+    """Return the number of stored values for each key ID. Plaintext values are counted under None.
+
+    The database need not be migrated. Raises ``NewerFormatError``.
+    """
 
     def count_values(connection: Connection) -> Counter[str | None]:
         counts: Counter[str | None] = Counter()
+        read_revision(connection, tables, database.description)  # A newer release may encrypt other columns.
+        existing_names = sa.inspect(connection).get_table_names()
         for table in tables.encrypted_tables:
-            for column in table.encrypted_columns:
+            for column in table.encrypted_columns if table.name in existing_names else ():
                 prefix_expression = select_prefix(column)
                 query = (
                     sa.select(prefix_expression.label("prefix"), sa.func.count())

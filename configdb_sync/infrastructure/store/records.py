@@ -127,10 +127,7 @@ class _PackedValue(msgspec.Struct, frozen=True):
 
 
 _StoredValue: TypeAlias = list[Json] | _PackedValue
-"""The stored form of a value: ``[value]`` if small, ``_PackedValue`` if large, or ``[]`` for ``ABSENT``.
-
-Releases up to 0.1.2 also stored large values as ``[value]``.
-"""
+"""The stored form of a value: ``[value]`` if small, ``_PackedValue`` if large, or ``[]`` for ``ABSENT``."""
 
 
 class _StoredKey(msgspec.Struct, omit_defaults=True):

@@ -35,14 +35,14 @@ def strip_rendered_blocks(
         if not discards_rules and (levels[-1:], BOOKKEEPING_DATA_SOURCE) not in has_overrides_by_document:
             continue
         ledger = storage.read_ledger(levels)
-        data_sources = sorted({block.data_source for block in ledger.blocks} & storage.definitions.keys())
+        data_sources = sorted({block.data_source for block in ledger.rendered} & storage.definitions.keys())
         # Update the ledger last, so that it still lists the rendered blocks if the load is interrupted.
         for data_source in (*data_sources, BOOKKEEPING_DATA_SOURCE) if data_sources else ():
             if (levels[-1:], data_source) in has_overrides_by_document:
                 continue
             definition_id = storage.definitions[data_source]
             if data_source == BOOKKEEPING_DATA_SOURCE:
-                overrides = replace(ledger, rendered=frozenset(), pending=frozenset()).to_document()
+                overrides = replace(ledger, rendered=frozenset()).to_document()
             else:
                 blocks = client.get_overrides(environment_id, levels, definition_id)
                 overrides = {

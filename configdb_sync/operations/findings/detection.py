@@ -22,7 +22,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.rule_readers import describe_late_writers
-from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.core.overrides.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.readers.model import ReaderMap

@@ -14,8 +14,8 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.configdb.client.model import OVERRIDES, OverrideSummary
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.results import OverrideStatus
-from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
 from configdb_sync.infrastructure.store.sync_states import NodeRow
 from configdb_sync.operations.findings.model import StoredFinding

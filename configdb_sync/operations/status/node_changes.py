@@ -15,7 +15,8 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.rules import Rule, RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.storage import RENDER_COMMENT
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.queries import list_version_changes

@@ -10,8 +10,6 @@ from unittest import mock
 import pytest
 
 from configdb_sync.api import ExitCode, Secret, SettingsError
-from configdb_sync.api.wiring.override_access import open_view
-from configdb_sync.core.overrides.ledger import compute_digest
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BeforeBatch
 
@@ -207,33 +205,6 @@ def test_expiry_of_another_key_is_no_correction(fuel: FuelCloud) -> None:
     fuel.env.deploy()
     fuel.cloud.clock.advance(7200)
     assert [fuel.env.deploy().plan.batches for _ in range(2)] == [(), ()]
-
-
-def test_failure_that_0_1_2_has_stored_keeps_blocking_until_a_retry(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set(KEY, 600, role="compute")
-    fuel.deploy()
-    fuel.env.overrides.set(KEY, BAD, role="compute")
-    fuel.deploy(node=2)
-    with open_view(fuel.env.session, fuel.env.id) as view:
-        storage = view.storage
-        document, _ = storage.read_rules_document()
-        key = document["rules"][0]["key"]
-        failure = {
-            "key": key,
-            "leaves": [[key, compute_digest([str(BAD)])]],
-            "label": f"{KEY} = {BAD}",
-            "node_ids": ["3"],
-            "reason": f"down: {NOVA}",
-            "time": "2026-01-01T00:00:00Z",
-            "allowed_ids": ["2"],
-            "fallbacks": document["history"][0]["added"],
-        }
-        old_document = {name: value for name, value in document.items() if name not in {"holds", "rollout_values"}}
-        old_document |= {"version": 2, "failures": [failure]}
-        storage.client.put_overrides(fuel.env.id, (), storage.definitions["bookkeeping"], old_document)
-    assert fuel.env.deploy().exit_code == ExitCode.PARTIAL
-    assert list_values_after_scale_out(fuel) == [BAD, 600, 600]
-    assert fuel.deploy(retry=True).deployed_ids == ("3", "4")
 
 
 def test_held_mapping_does_not_delay_a_rule_on_another_option(fuel: FuelCloud) -> None:

@@ -13,8 +13,7 @@ import pytest
 from configdb_sync.api import ExitCode, Secret
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.tracking import open_tracker
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.overrides.tracking.deployed_overrides import decode_versions
 from configdb_sync.core.sync.write.apply import NodeApplier
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
@@ -256,36 +255,3 @@ class TestStoredVersions:
         assert ("is not on record for nodes 1, 2, 3" in caplog.text) == (kind == "raw")
         add_compute(fuel)
         assert list_ports(fuel) == [4] * 4
-
-
-@pytest.mark.parametrize("first_step", ["sync", "correction"])
-@pytest.mark.sample("sync")
-def test_failed_rollout_of_0_1_4_becomes_a_hold(fuel: FuelCloud, first_step: str) -> None:
-    """The raw override was deployed, and then a rule inside it passed on node 1 and failed on node 2."""
-    write_raw(fuel, MAPPING)
-    fuel.deploy()
-    fuel.env.overrides.set("nova.port", 999, all_nodes=True)
-    fuel.deploy(node=1)
-    with open_view(fuel.env.session, fuel.env.id) as view:
-        storage, key = view.storage, ["nova", "port"]
-        document, _ = storage.read_rules_document()
-        value = {"key": key, "label": "nova.port = 999", "leaves": [[key, compute_digest(999)]], "removed_scope": None}
-        failure = {"node_ids": ["2"], "reason": "down: nova-compute", "time": "2026-01-01T00:00:00Z"}
-        old_document = {name: document[name] for name in document.keys() - {"holds", "failures", "rollout_values"}}
-        old_document["version"] = 3
-        old_document["attempts"] = [{"values": [value], "rollout_id": "req-1", "failure": failure}]
-        old_document["stable"] = [
-            {"key": ["nova"], "raw_digests": [compute_digest(MAPPING)]},
-            {"key": key},
-            {"key": key, "node_ids": ["1"], "rules": document["rules"]},
-        ]
-        storage.client.put_overrides(fuel.env.id, (), storage.definitions["bookkeeping"], old_document)
-    delete_versions(fuel)
-    assert fuel.env.plan().writes == 0
-    if first_step == "correction":
-        fuel.env.overrides.set("nova.port", 5, node=3)
-    assert list_ports(fuel) == [999, 4, 4]
-    remove_raw(fuel)
-    assert list_ports(fuel) == [999, 4, 4]
-    fuel.deploy(retry=True)
-    assert (list_ports(fuel), read_rules(fuel).failures) == ([999, 999, 5 if first_step == "correction" else 999], ())

@@ -11,7 +11,8 @@ from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rules import ALL_NODES, NO_RULES, Rule, Scope
+from configdb_sync.core.overrides.rule_set import NO_RULES
+from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LATER = NOW + timedelta(hours=1)

@@ -13,7 +13,8 @@ from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
 from configdb_sync.core.overrides.edits import NoSuchRuleError
-from configdb_sync.core.overrides.rules import RuleSet, Scope
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Scope
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.validation import RuleConflictError
 from configdb_sync.core.queries.results import MissingKeyError

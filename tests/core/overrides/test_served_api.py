@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.core.history.entries import ChangeEntry
-from configdb_sync.core.overrides.rules import Change
+from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import UnavailableError
 from tests.support.cloud import Cloud

@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.history.undo import UndoConflictError
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.operations.status.parameters import OverridesQuery
 from tests.support.cloud import Cloud
 from tests.support.overview import open_status_reader

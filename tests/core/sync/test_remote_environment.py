@@ -18,6 +18,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NewerFormatError, UnsupportedError
+from tests.support.clocks import ManualClock
 
 ENV = 5
 DATA_SOURCES = ("astute", "globals")
@@ -30,7 +31,7 @@ def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
 
 
 def load_environment(client: ConfigDBClient, **options: Any) -> RemoteEnvironment:
-    remote = RemoteEnvironment(client, RunOptions(environment=ENV, **options))
+    remote = RemoteEnvironment(client, RunOptions(environment=ENV, **options), ManualClock())
     remote.load()
     remote.require_data_sources(DATA_SOURCES)
     return remote

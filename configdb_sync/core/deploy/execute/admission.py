@@ -20,8 +20,8 @@ from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, find_likely_causes
 from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.failures import Failure
 from configdb_sync.core.overrides.hold_editor import HoldEditor, KeyDigests
-from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.errors import ConfigDBSyncError, UnsafeError
 

@@ -26,7 +26,7 @@ from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.rule_readers import list_reading_tasks
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
     ServiceOption,

@@ -21,10 +21,13 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decomp
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, overlaps_any
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.failures import FailedChange
+from configdb_sync.core.overrides.holds import Copies
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.rendering import Rendering, render, render_overrides
-from configdb_sync.core.overrides.rules import ALL_NODES, Copies, FailedChange, Override, Rule, RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import ALL_NODES, Override, Rule
 from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyDeployment, TrackedNode
 
@@ -155,7 +158,7 @@ class DeployedOverrides:
     def _find_in_files(self, data: NodeData, key: KeyPath, digest: str) -> Iterator[Override]:
         """Yield overrides for a key whose version is not on record: a known rule, or else the values in the files.
 
-        This is needed for overrides that were synced before release 0.1.5, and after the state database was lost.
+        This is needed after the state database was lost, for example.
         """
         synced = {entry.data_source: entry.digest for entry in data.synced_digests if entry.key == key}
         known_rules = (*self.rule_set.rules, *self.rule_set.former_rules)

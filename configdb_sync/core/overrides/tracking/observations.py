@@ -174,8 +174,7 @@ def observe_keys(
             keys.update(key for key in other_keys if _find_differing_sources({source: document}, before, key))
     observations = []
     for key in sorted(keys):
-        # Earlier releases wrote options to nodes that lack the service. Removing these options does not require a
-        # deployment.
+        # No program reads the options of a service that the node lacks, so removing them needs no deployment.
         if key[0] == CONFIGURATION_KEY and key[1:] and is_service_missing(key[1], rendering.data.missing_types):
             continue
         is_written = key[0] not in unknown_keys and not _find_differing_sources(after, rendering.effective, key)
@@ -248,7 +247,7 @@ def _find_differing_sources(documents: Documents, other_documents: Documents, ke
 def _normalize(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
     """Normalize a value for comparison, ignoring differences that do not require a deployment.
 
-    Two things are ignored: ``ensure: present``, which release 0.1.0 did not write, and the empty ``configuration``
+    Two things are ignored: ``ensure: present``, which is Puppet's default, and the empty ``configuration``
     mapping that is used to hide a raw override.
     """
     return ABSENT if key == (CONFIGURATION_KEY,) and value == {} else strip_ensure_present(key, value)

@@ -56,11 +56,6 @@ class DeploymentState(StrEnum):
     WAITING = "not deployed"
     UNKNOWN = "deployment unknown"
 
-    @classmethod
-    def _missing_(cls, value: object) -> DeploymentState | None:
-        # Up to 0.1.1, this was stored after only some of a node's tasks had run. Services may have kept the old value.
-        return cls.WAITING if value == "quick" else None
-
     @property
     def is_outstanding(self) -> bool:
         """Whether the key is not known to be deployed."""
@@ -269,7 +264,7 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
             here because the watcher does not write to ConfigDB.
         is_missing: The last full sync did not find the node, so its keys are excluded from the counts. Its pending keys
             still affect the status.
-        pending_sources: The files that the pending keys must be written to. Releases up to 0.1.3 did not store them.
+        pending_sources: The files that the pending keys must be written to. Empty if they are unknown.
     """
 
     pending: frozenset[KeyPath] = frozenset()
@@ -390,8 +385,8 @@ class TrackedNode(msgspec.Struct, frozen=True):
     def first_unwatched_id(self) -> int | None:
         """The ID of the first Fuel transaction that may have changed the node's files since the last sync.
 
-        This is normally ``unwatched_id``. That field can be unset if the sync could not query Nailgun, or was run by an
-        older configdb-sync release. The lowest ``since`` of the node's keys is then used as an estimate.
+        This is normally ``unwatched_id``. That field can be unset if the sync could not query Nailgun. The lowest
+        ``since`` of the node's keys is then used as an estimate.
         """
         return self.unwatched_id or min((entry.since for entry in self.keys if entry.since), default=None)
 

@@ -12,7 +12,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.sync.attribute.base_values import (
     NodeValues,
     SourceDocument,
@@ -186,7 +186,7 @@ def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_se
         # overrides, so do not infer them if any rule is involved.
         keys = rule_set.watched_keys.union(rule.key[0] for rule in rule_set.rules)
         has_rules = not keys.isdisjoint(document.values)
-        has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.blocks)
+        has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.rendered)
         remote.infer_digests_from_effective(data_source, None if has_rules or has_blocks else record.values_digest)
 
 

@@ -26,6 +26,7 @@ from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
 from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.core.inventory.storage import remove_from_index
+from configdb_sync.core.overrides.conversion import parse_ledger
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import Rule, Scope
@@ -344,7 +345,7 @@ class RemovedNodeCleaner:
         local_records = self._records.get(node.id, {})
         bookkeeping, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
         formats.NODE_BOOKKEEPING.check(bookkeeping)
-        ledger = Ledger.from_document(ledger_document)
+        ledger = parse_ledger(ledger_document)
         data_sources = set(self._storage.data_sources).union(*local_records.values())
         for data_source in sorted(data_sources):
             values, overrides = read_documents(data_source)

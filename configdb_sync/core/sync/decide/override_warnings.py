@@ -10,7 +10,7 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.warnings import (

@@ -22,7 +22,8 @@ from configdb_sync.core.overrides.ledger import CopiedValue, HeldBackValue, Ledg
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rules import Rule, RuleSet
+from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.warnings import (
     find_changed_lists,
     find_held_back_values,

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 
 from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
 from configdb_sync.basics.common.masking import Path
 from configdb_sync.basics.common.names import (
@@ -58,10 +59,12 @@ class RemoteEnvironment:
         self,
         client: ConfigDBClient,
         options: RunOptions,
+        clock: Clock,
         owners: Owners | None = None,
         secret_fields: frozenset[Path] = frozenset(),
     ) -> None:
         self._client = client
+        self._clock = clock
         self._environment_id = options.environment
         self._addresses = options.addresses
         self._level_names = tuple(name for name, _ in options.levels)
@@ -233,7 +236,7 @@ class RemoteEnvironment:
         definitions = {name: definition.id for name, definition in self._definitions.items()}
         if self._bookkeeping_id is not None:
             definitions[BOOKKEEPING_DATA_SOURCE] = self._bookkeeping_id
-        return OverrideStorage(self._client, self._environment_id, definitions)
+        return OverrideStorage(self._client, self._environment_id, definitions, self._clock)
 
     def index_nodes(
         self,

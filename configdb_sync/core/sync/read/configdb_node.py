@@ -151,12 +151,7 @@ class RemoteNode:
         return None if etags is None else etags.values
 
     def store_hierarchy(self, hierarchy: Json) -> None:
-        """Store the node's Hiera hierarchy in ConfigDB for use in lookups. Pass None to keep the stored hierarchy.
-
-        Before 0.1.2, configdb-sync stored digests of the sync records next to the hierarchy. They are no longer
-        updated, so this method removes them. Otherwise, an older release would rely on outdated digests after a
-        downgrade.
-        """
+        """Store the node's Hiera hierarchy in ConfigDB for use in lookups. Pass None to keep the stored hierarchy."""
         definition_id = self._remote.bookkeeping_id
         if definition_id is None or not self._remote.has_levels(self.levels):
             return

@@ -24,7 +24,7 @@ from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
+from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.observations import (
     NodeObservation,

@@ -1,0 +1,71 @@
+"""The conversion of the rules document and of the state database, on what earlier releases really stored."""
+
+import sqlite3
+from contextlib import closing, contextmanager
+
+import pytest
+
+from configdb_sync.api import DamagedRulesError, ExitCode, Workspace
+from configdb_sync.api.wiring.override_access import open_view
+from tests.formats.frozen import SITUATIONS_DIRECTORY, dump_database, thaw
+from tests.support.clocks import ManualClock
+from tests.support.cloud import ENVIRONMENT_ID
+
+
+@contextmanager
+def open_storage(situation, tmp_path):
+    state = thaw(SITUATIONS_DIRECTORY / situation / "state", tmp_path / "state")
+    with Workspace(state, clock=ManualClock()) as workspace, open_view(workspace.session, ENVIRONMENT_ID) as view:
+        yield view.storage
+
+
+def test_new_node_gets_no_held_value_even_if_no_failure_was_recorded(tmp_path):
+    with open_storage("0.1.4/failed-rule-in-raw-block", tmp_path) as storage:
+        rule_set = storage.read_rules()
+    (hold,) = rule_set.holds
+    assert not rule_set.failures
+    assert [override.target for override in hold.copies[0].overrides] == [{"db_password": "old", "port": 4}]
+
+
+@pytest.mark.parametrize(
+    ("situation", "name", "member"),
+    [("0.1.2/failed-option", "failures", "fallbacks"), ("0.1.4/failed-rollout", "stable", "rules")],
+)
+def test_no_field_of_a_previous_rule_falls_back_to_its_default(situation, name, member, tmp_path):
+    with open_storage(situation, tmp_path) as storage:
+        document, _ = storage.read_rules_document()
+        del next(entry for entry in document[name] if entry[member])[member][0]["expires_at"]
+        with pytest.raises(DamagedRulesError):
+            storage.parse_rules(document)
+
+
+@pytest.mark.parametrize(("year", "values"), [(2025, [4]), (2027, [4, 7])])
+def test_converted_hold_keeps_a_temporary_rule_only_while_it_is_active(year, values, tmp_path):
+    with open_storage("0.1.4/failed-rollout", tmp_path) as storage:
+        document, _ = storage.read_rules_document()
+        mapping = {"key": ["nova"], "value": {"port": 7}, "expires_at": f"{year}-06-01T00:00:00Z"}
+        document["rules"].append(document["rules"][0] | mapping)
+        (hold,) = storage.parse_rules(document).holds
+    rules = sorted(hold.copies[0].rules, key=lambda rule: rule.key, reverse=True)
+    assert [rule.value["port"] if rule.expires_at else rule.value for rule in rules] == values
+
+
+def test_encrypted_state_is_described_without_its_key_and_migrated_only_with_it(cli):
+    thaw(SITUATIONS_DIRECTORY / "0.1.1/quick-rollout/encrypted", cli.state)
+    database = cli.state / "configdb-sync.sqlite"
+    before = dump_database(database)
+    assert "which is not in the key file" in cli("admin", "encryption", "list-keys").out
+    result = cli("history", "list", "--env", ENVIRONMENT_ID)
+    assert (result.code != ExitCode.OK, "key" in result.err) == (True, True)
+    assert dump_database(database) == before
+
+
+@pytest.mark.parametrize(
+    "body", [b'{"keys":[{"state":"quick"', b'["quick","tasks"]', b'{"keys":["quick"],"open_batch":"tasks"}']
+)
+def test_damaged_row_does_not_stop_the_migration(cli, body):
+    thaw(SITUATIONS_DIRECTORY / "0.1.1/quick-rollout/state", cli.state)
+    with closing(sqlite3.connect(cli.state / "configdb-sync.sqlite")) as connection, connection:
+        connection.execute("UPDATE tracked_nodes SET body = ?", [body])
+        connection.execute("UPDATE rollouts SET body = ?", [body])
+    assert cli("history", "list", "--env", ENVIRONMENT_ID).code == ExitCode.OK
