@@ -73,7 +73,7 @@ from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS
 from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 from configdb_sync.operations.findings.model import FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import SKIPPED
-from configdb_sync.operations.status.representations import EnvironmentSummary
+from configdb_sync.operations.status.views.environments import EnvironmentSummary
 from configdb_sync.operations.watch.report import WatchReport
 from configdb_sync.tenants.errors import TenantError
 

@@ -25,7 +25,7 @@ from configdb_sync.operations.findings.store import FindingStore
 if TYPE_CHECKING:
     from configdb_sync.api.history import History
     from configdb_sync.api.tenants import Tenants
-    from configdb_sync.operations.status.representations import EnvironmentSummary
+    from configdb_sync.operations.status.views.environments import EnvironmentSummary
 
 __all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]
 

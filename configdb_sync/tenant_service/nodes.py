@@ -14,7 +14,8 @@ from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.queries.node_values import NodeValuesPage
 from configdb_sync.infrastructure.web.requests import compute_body_etag, compute_etag
 from configdb_sync.infrastructure.web.responses import ApiResponse
-from configdb_sync.operations.status.representations import NodeItem, build_environment_url
+from configdb_sync.operations.status.urls import build_environment_url
+from configdb_sync.operations.status.views.nodes import NodeItem
 from configdb_sync.tenant_service.errors import explain_invalid_input
 from configdb_sync.tenant_service.messages import encode_body, respond_with_etag
 from configdb_sync.tenant_service.routing import Request

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from configdb_sync.operations.status import representations as views
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
@@ -13,6 +12,14 @@ from configdb_sync.operations.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
+from configdb_sync.operations.status.views.documents import HistoryView, LayersView
+from configdb_sync.operations.status.views.environments import EnvironmentPage
+from configdb_sync.operations.status.views.findings import FindingPage
+from configdb_sync.operations.status.views.matrix import MatrixView
+from configdb_sync.operations.status.views.nodes import LookupView, NodeView
+from configdb_sync.operations.status.views.overrides import OverridePage
+from configdb_sync.operations.status.views.runs import RunPage, RunView
+from configdb_sync.operations.status.views.search import SearchView
 from configdb_sync.tenant_service import data_sources, handlers, move_xml, nodes, openapi, rule_sets, wadl
 from configdb_sync.tenant_service import representations as bodies
 from configdb_sync.tenant_service import rule_representations as rule_bodies
@@ -258,23 +265,23 @@ ROUTES = (
         status.list_environments,
         _READ_STATUS,
         NumberedPageQuery,
-        responses={200: views.EnvironmentPage},
+        responses={200: EnvironmentPage},
         errors=(404,),
         is_conditional=True,
     ),
-    _build_status_route("/matrix", status.show_matrix, MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}),
-    _build_status_route("/nodes/{node}", status.show_node, Query, {200: views.NodeView}, _READ_STATUS_VALUES),
-    _build_status_route("/search", status.search, FindQuery, {200: views.SearchView}, _READ_STATUS_VALUES),
-    _build_status_route("/runs", status.list_runs, NumberedPageQuery, {200: views.RunPage}),
-    _build_status_route("/runs/{run}", status.show_run, Query, {200: views.RunView}),
-    _build_status_route("/overrides", status.list_overrides, OverridesQuery, {200: views.OverridePage}),
-    _build_status_route("/findings", status.list_findings, SearchQuery, {200: views.FindingPage}),
-    _build_status_route("/lookup", status.look_up_key, LookupQuery, {200: views.LookupView}),
+    _build_status_route("/matrix", status.show_matrix, MatrixQuery, {200: MatrixView, 203: MatrixView}),
+    _build_status_route("/nodes/{node}", status.show_node, Query, {200: NodeView}, _READ_STATUS_VALUES),
+    _build_status_route("/search", status.search, FindQuery, {200: SearchView}, _READ_STATUS_VALUES),
+    _build_status_route("/runs", status.list_runs, NumberedPageQuery, {200: RunPage}),
+    _build_status_route("/runs/{run}", status.show_run, Query, {200: RunView}),
+    _build_status_route("/overrides", status.list_overrides, OverridesQuery, {200: OverridePage}),
+    _build_status_route("/findings", status.list_findings, SearchQuery, {200: FindingPage}),
+    _build_status_route("/lookup", status.look_up_key, LookupQuery, {200: LookupView}),
     _build_status_route(
         "/resources/{dataSource}",
         status.show_document,
         DocumentQuery,
-        {200: views.LayersView | views.HistoryView},
+        {200: LayersView | HistoryView},
         _READ_STATUS_VALUES,
     ),
     # Status as HTML

@@ -20,7 +20,7 @@ from configdb_sync.core.overrides.managed_rules import ManagedRules, RuleState
 from configdb_sync.core.overrides.results import ApplyResult, NodeStateOutput, OverrideStatus, ValueChange
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import Proposal
-from configdb_sync.operations.status.representations import build_environment_url
+from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.tenants.representations import Body, Count, SelfLink
 from configdb_sync.tenants.urls import quote_path
 

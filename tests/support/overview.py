@@ -13,7 +13,8 @@ from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.parameters import MatrixQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.representations import NodeView
+from configdb_sync.operations.status.views.matrix import get_matrix
+from configdb_sync.operations.status.views.nodes import NodeView, get_node
 from tests.support.cloud import Cloud
 from tests.support.statuses import assert_all_views_agree
 
@@ -44,8 +45,8 @@ def assert_overview_is_sum_of_nodes(
     (status,) = result.json["environments"]
     assert_all_views_agree(cloud.env.session, cloud.environment_id)
     with open_status_reader(cloud) as reader:
-        matrix = reader.get_matrix(cloud.environment_id, MatrixQuery()).view
-        pages = {row.node: reader.get_node(cloud.environment_id, row.node) for row in matrix.nodes}
+        matrix = get_matrix(reader, cloud.environment_id, MatrixQuery()).view
+        pages = {row.node: get_node(reader, cloud.environment_id, row.node) for row in matrix.nodes}
         keys = Counter(
             key.state.value for key in reader.require_document_reader().list_key_states(cloud.environment_id)
         )

@@ -20,7 +20,7 @@ from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render.single_file import render_single_file
-from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
+from configdb_sync.operations.status.views.environments import EnvironmentStatus, EnvironmentSummary, list_environments
 from configdb_sync.tenants.lifecycle import describe_deletion_risk
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
 from configdb_sync.tenants.registry import Registry
@@ -110,7 +110,7 @@ def build_export(
     reader = StatusReader(
         registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), clock=history.clock, always_wait=True
     )
-    environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
+    environments = list_environments(reader, NumberedPageQuery(limit=_NO_LIMIT)).environments
     deleted_ids = FindingStore(registry.database, history.clock).list_deleted()
     obstacles = [
         obstacle

@@ -20,7 +20,6 @@ from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, Finding
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
-from configdb_sync.operations.status.representations import FileStates
 
 _LOG = logging.getLogger(__name__)
 MAX_AWAITED_NODES = 50
@@ -32,6 +31,8 @@ _UNLISTED_CACHE_SECONDS = 300
 _STATES_BY_RESULT: dict[SyncState | None, State] = {SyncState.FAILED: State.FAILED, SyncState.SYNCING: State.SYNCING}
 FILE_STATES = (State.FAILED, State.SYNCING, State.PENDING, State.DRIFTED, State.SYNCED, State.UNKNOWN, State.CURRENT)
 """The states that a file can be in, the most urgent first."""
+FileStates = tuple[tuple[State, ...], ...]
+"""The states of a node's files, with one tuple per matrix column. A tuple is empty if the node has no such file."""
 
 
 @dataclass(frozen=True)

@@ -13,11 +13,23 @@ from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import FindingStore
-from configdb_sync.operations.status.file_states import compute_file_states
-from configdb_sync.operations.status.representations import FileStates, NodeSummary
+from configdb_sync.operations.status.file_states import FileStates, compute_file_states
+from configdb_sync.tenants.representations import Body, Count
 
 RECENT_PERIOD = timedelta(days=7)
 """How long uploaded edits and resolved findings are shown."""
+
+
+class NodeSummary(Body, kw_only=True):
+    """The number of nodes in an environment, and the IDs of the nodes that need attention.
+
+    ``edited`` lists the nodes from which a sync uploaded manual edits in the last seven days.
+    """
+
+    count: Count
+    failed: list[str]
+    drifted: list[str]
+    edited: list[str]
 
 
 def list_uploaded_edits(store: FindingStore, environment_id: int) -> list[StoredFinding]:

@@ -18,6 +18,8 @@ from configdb_sync.operations.status.parameters import (
     SearchQuery,
 )
 from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
+from configdb_sync.operations.status.views.search import search_environment
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_with_etag
 from configdb_sync.tenant_service.routing import Request
@@ -39,58 +41,59 @@ def _respond_with_view(request: Request[Any], view: msgspec.Struct, *, is_fresh:
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List all environments with their latest runs."""
-    return _respond_with_view(request, open_status_reader(request).list_environments(request.query))
+    return _respond_with_view(request, environments.list_environments(open_status_reader(request), request.query))
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
-    result = open_status_reader(request).get_matrix(request.environment, request.query)
+    result = matrix.get_matrix(open_status_reader(request), request.environment, request.query)
     return _respond_with_view(request, result.view, is_fresh=result.is_fresh)
 
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Show a node with its roles, files, overrides and recent changes."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, reader.get_node(request.environment, request.node))
+    return _respond_with_view(request, nodes.get_node(reader, request.environment, request.node))
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Search the names, roles and settings of all nodes. Secret values are not searched."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, reader.search(request.environment, request.query))
+    return _respond_with_view(request, search_environment(reader, request.environment, request.query))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List an environment's runs, newest first."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, reader.list_runs(request.environment, request.query))
+    return _respond_with_view(request, runs.list_runs(reader, request.environment, request.query))
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, reader.get_run(request.environment, request.run))
+    return _respond_with_view(request, runs.get_run(reader, request.environment, request.run))
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """List an environment's rules and raw overrides with their states."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, reader.list_overrides(request.environment, request.query))
+    return _respond_with_view(request, overrides.list_overrides(reader, request.environment, request.query))
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """List the open and the recently resolved problems that the watch command found."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, reader.list_findings(request.environment, request.query))
+    return _respond_with_view(request, findings.list_findings(reader, request.environment, request.query))
 
 
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     """Show the value that Puppet reads for a key on a node, and where it comes from."""
-    return _respond_with_view(request, open_status_reader(request).lookup(request.environment, request.query))
+    reader = open_status_reader(request)
+    return _respond_with_view(request, nodes.look_up_key(reader, request.environment, request.query))
 
 
 def show_document(request: Request[DocumentQuery]) -> ApiResponse:
     """Show a data source's values, overrides and effective data at a level, or its version history."""
     reader = open_status_reader(request)
-    get_view = reader.get_history if request.query.show == "history" else reader.get_layers
-    return _respond_with_view(request, get_view(request.environment, request.data_source, request.query))
+    get_view = documents.get_history if request.query.show == "history" else documents.get_layers
+    return _respond_with_view(request, get_view(reader, request.environment, request.data_source, request.query))

@@ -29,7 +29,8 @@ from configdb_sync.operations.status.parameters import (
 )
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
-from configdb_sync.operations.status.representations import HistoryView, LayersView
+from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
+from configdb_sync.operations.status.views.search import search_environment
 from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
 from configdb_sync.tenant_service.parameters import LookupFormQuery, SignInQuery, TenantListQuery
@@ -168,8 +169,8 @@ def _build_next_page_url(request: Request[Any], next_api_url: str | None) -> str
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments."""
     reader = open_status_reader(request)
-    view = reader.list_environments(request.query)
-    node_states = {item.environment: reader.count_node_states(item.environment) for item in view.environments}
+    view = environments.list_environments(reader, request.query)
+    node_states = {item.environment: matrix.count_node_states(reader, item.environment) for item in view.environments}
     more_url = _build_next_page_url(request, view.environments_next)
     return _render_page(request, "environments.html", view, node_states=node_states, more_url=more_url)
 
@@ -193,60 +194,60 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Render the status of each node and data source."""
     reader = open_status_reader(request)
     query = msgspec.structs.replace(request.query, limit=request.query.limit or NODES_PER_PAGE)
-    matrix = reader.get_matrix(request.environment, query)
+    result = matrix.get_matrix(reader, request.environment, query)
     table = reader.history.cache.get_or_compute(
         ("table", request.environment, query),
-        (matrix.cache_version, matrix.view.data_sources),
-        lambda: html.render_matrix(matrix.view, Links()),
+        (result.cache_version, result.view.data_sources),
+        lambda: html.render_matrix(result.view, Links()),
     )
-    more_url = _build_next_page_url(request, matrix.view.nodes_next)
-    summaries = reader.list_environments(NumberedPageQuery(), only_id=request.environment).environments
+    more_url = _build_next_page_url(request, result.view.nodes_next)
+    summaries = environments.list_environments(reader, NumberedPageQuery(), only_id=request.environment).environments
     return _render_page(
         request,
         "environment.html",
-        matrix.view,
+        result.view,
         summary=next(iter(summaries), None),
         table=table,
-        is_fresh=matrix.is_fresh,
+        is_fresh=result.is_fresh,
         more_url=more_url,
     )
 
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Render a node."""
-    view = open_status_reader(request).get_node(request.environment, request.node)
+    view = nodes.get_node(open_status_reader(request), request.environment, request.node)
     return _render_page(request, "node.html", view)
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Render the search form, with the matching nodes and keys."""
-    view = open_status_reader(request).search(request.environment, request.query)
+    view = search_environment(open_status_reader(request), request.environment, request.query)
     return _render_page(request, "search.html", view, more_url=_build_next_page_url(request, view.keys_next))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
-    view = open_status_reader(request).list_runs(request.environment, request.query)
+    view = runs.list_runs(open_status_reader(request), request.environment, request.query)
     more_url = _build_next_page_url(request, view.runs_next)
     return _render_page(request, "runs.html", view, more_url=more_url)
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
-    view = open_status_reader(request).get_run(request.environment, request.run)
+    view = runs.get_run(open_status_reader(request), request.environment, request.run)
     return _render_page(request, "run.html", view)
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
-    view = open_status_reader(request).list_overrides(request.environment, request.query)
+    view = overrides.list_overrides(open_status_reader(request), request.environment, request.query)
     more_url = _build_next_page_url(request, view.overrides_next)
     return _render_page(request, "overrides.html", view, more_url=more_url)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the problems that the ``watch`` command found."""
-    view = open_status_reader(request).list_findings(request.environment, request.query, by_cause=True)
+    view = findings.list_findings(open_status_reader(request), request.environment, request.query, by_cause=True)
     more_url = _build_next_page_url(request, view.findings_next)
     return _render_page(request, "findings.html", view, more_url=more_url)
 
@@ -256,7 +257,7 @@ def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
     form, view = request.query, None
     if form.node and form.key:
         query = LookupQuery(node=form.node, key=form.key, merge=form.merge)
-        view = open_status_reader(request).lookup(request.environment, query)
+        view = nodes.look_up_key(open_status_reader(request), request.environment, query)
     return _render_page(request, "lookup.html", view)
 
 
@@ -266,12 +267,12 @@ def show_document(request: Request[DocumentQuery]) -> ApiResponse:
     The level defaults to the root level.
     """
     reader, query = open_status_reader(request), request.query
-    view: LayersView | HistoryView
+    view: documents.LayersView | documents.HistoryView
     if query.show == "history":
-        view = reader.get_history(request.environment, request.data_source, query)
+        view = documents.get_history(reader, request.environment, request.data_source, query)
         current_tab, next_api_url = view.kind, view.versions_next
     else:
-        view = reader.get_layers(request.environment, request.data_source, query)
+        view = documents.get_layers(reader, request.environment, request.data_source, query)
         current_tab, next_api_url = "layers", view.leaves_next
     level_url = add_query(request.match.build_url(), {"level": query.level})
     tabs = [

@@ -11,6 +11,8 @@ import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.operations.status.parameters import MatrixQuery
+from configdb_sync.operations.status.views.matrix import get_matrix
+from configdb_sync.operations.status.views.nodes import get_node
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.support.overview import open_status_reader
 
@@ -50,8 +52,8 @@ def test_no_observer_changes_the_plan(fuel: FuelCloud, history: str) -> None:
         for command in OBSERVERS:
             assert fuel.cloud.cli(*command.split()).code not in {ExitCode.USAGE, ExitCode.INTERNAL}, command
         with open_status_reader(fuel.cloud) as reader:
-            reader.get_matrix(fuel.env.id, MatrixQuery())
-            reader.get_node(fuel.env.id, "3")
+            get_matrix(reader, fuel.env.id, MatrixQuery())
+            get_node(reader, fuel.env.id, "3")
         assert read_plan(fuel) == plan, step
 
 

@@ -16,6 +16,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.operations.status.parameters import MatrixQuery
+from configdb_sync.operations.status.views.matrix import get_matrix
 from tests.basics.hiera.ruby_oracle import RubyOracle
 from tests.core.overrides.model import Files
 from tests.support.cloud import Cloud
@@ -49,7 +50,7 @@ class Outputs:
     def read_page(self) -> dict[File, Sequence[State]]:
         """Return the states of the files on the status page, and check its counts."""
         with open_status_reader(self.cloud) as reader:
-            view = reader.get_matrix(self.cloud.environment_id, MatrixQuery()).view
+            view = get_matrix(reader, self.cloud.environment_id, MatrixQuery()).view
         files: dict[File, Sequence[State]] = {
             (row.node, column.name): states
             for row in view.nodes

@@ -11,6 +11,8 @@ from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.history.undo import UndoConflictError
 from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.operations.status.parameters import OverridesQuery
+from configdb_sync.operations.status.views.nodes import get_node
+from configdb_sync.operations.status.views.overrides import list_overrides
 from tests.support.cloud import Cloud
 from tests.support.overview import open_status_reader
 
@@ -43,13 +45,13 @@ def list_rules(cloud: Cloud) -> dict[str, tuple[object, str | None]]:
 def list_node_changes(cloud: Cloud) -> list[tuple[str | None, str | None]]:
     """Return the values before and after each change of a rule, as the page of node 2 has them."""
     with open_status_reader(cloud) as reader:
-        changes = [change for change in reader.get_node(5, "2").changes if change.kind == "rules"]
+        changes = [change for change in get_node(reader, 5, "2").changes if change.kind == "rules"]
     return [(key.before, key.after) for change in changes for key in change.changes]
 
 
 def list_newest_descriptions(cloud: Cloud) -> list[str]:
     with open_status_reader(cloud) as reader:
-        return reader.list_overrides(5, OverridesQuery()).changes[0].descriptions
+        return list_overrides(reader, 5, OverridesQuery()).changes[0].descriptions
 
 
 @pytest.mark.slow

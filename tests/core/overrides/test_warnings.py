@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.warnings import WarningKind
-from configdb_sync.operations.status.environment_lists import build_override_item
+from configdb_sync.operations.status.views.overrides import build_override_item
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.parametrize("server", ["sqlite", "tuning-box"])

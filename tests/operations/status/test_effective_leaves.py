@@ -13,7 +13,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.configdb.client import level_merge
 from configdb_sync.operations.status.effective_leaves import Leaf, StoredLevel, list_leaves
-from configdb_sync.operations.status.representations import build_leaf_item
+from configdb_sync.operations.status.views.documents import build_leaf_item
 
 MASKER = Masker(b"k" * 32)
 scalars = st.none() | st.booleans() | st.integers(0, 3) | st.sampled_from(["", "a"])

@@ -28,6 +28,10 @@ from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuer
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render.html import get_jinja_environment
 from configdb_sync.operations.status.render.links import Links
+from configdb_sync.operations.status.views.documents import get_history, get_layers
+from configdb_sync.operations.status.views.matrix import count_node_states, get_matrix
+from configdb_sync.operations.status.views.nodes import get_node
+from configdb_sync.operations.status.views.overrides import list_overrides
 from tests.operations.status.conftest import CLOUD
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
@@ -52,7 +56,7 @@ class WatchedCloud:
 
     def list_unfinished_files(self) -> dict[str, str]:
         """Return the state of each file that is not current, by ``<node>/<data source>``."""
-        view = self.reader.get_matrix(1, MatrixQuery()).view
+        view = get_matrix(self.reader, 1, MatrixQuery()).view
         return {
             f"{row.node}/{column.name}": " and ".join(states)
             for row in view.nodes
@@ -84,7 +88,7 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     assert cloud.list_unfinished_files() == {}
     cloud.run("override", "set", "max_overflow=40", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
-    matrix = cloud.reader.get_matrix(1, MatrixQuery(state=State.PENDING)).view
+    matrix = get_matrix(cloud.reader, 1, MatrixQuery(state=State.PENDING)).view
     assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", "BUILD", None})]
     environment_table = cloud.render_file().partition("</table>")[0]
     assert "1 of 3 pending" in environment_table
@@ -93,10 +97,10 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
     cloud.run("override", "unset", "max_overflow", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
-    (removed,) = cloud.reader.get_node(1, "3").removed
+    (removed,) = get_node(cloud.reader, 1, "3").removed
     assert (removed.key, removed.pending_nodes) == (["max_overflow"], ["3"])
-    assert cloud.reader.get_node(1, "2").removed == []
-    assert cloud.reader.list_overrides(1, OverridesQuery()).removed == [removed]
+    assert get_node(cloud.reader, 1, "2").removed == []
+    assert list_overrides(cloud.reader, 1, OverridesQuery()).removed == [removed]
 
     cloud.run("sync")
     assert cloud.list_unfinished_files() == {}, "without Nailgun, nothing else would end the removal"
@@ -114,7 +118,7 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     shutil.rmtree(cloud.nodes / "node-3")
     cloud.run("sync")
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
-    assert cloud.reader.count_node_states(1).counts["pending"] == 1
+    assert count_node_states(cloud.reader, 1).counts["pending"] == 1
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
@@ -134,7 +138,7 @@ def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud) -> None:
     tracker = DeploymentTracker(cloud.reader.history.database, 1)
     tracker.store.update(store_verdicts)
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
-    view = cloud.reader.list_overrides(1, OverridesQuery())
+    view = list_overrides(cloud.reader, 1, OverridesQuery())
     macros: Any = get_jinja_environment().get_template("macros.html").module
     assert "deployed on 1 of 2" in macros.override_table(view.overrides, 1, Links())
 
@@ -176,7 +180,7 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
         return list_key_states(api, environment_id)
 
     monkeypatch.setattr(ServiceApi, "list_key_states", fail_and_then_block)
-    assert cloud.reader.count_node_states(1).counts["current"] == 0
+    assert count_node_states(cloud.reader, 1).counts["current"] == 0
     monkeypatch.setattr(file_states, "MAX_AWAITED_NODES", 2)
     try:
         assert set(cloud.list_unfinished_files().values()) == {"unknown"}
@@ -189,8 +193,10 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
 def test_file_page_shows_only_the_problems_of_its_node(cloud: WatchedCloud) -> None:
     (cloud.nodes / "node-1/etc/hiera/globals.yaml").write_text("[")
     cloud.run("sync")
-    for read in (cloud.reader.get_layers, cloud.reader.get_history):
-        root, failed, healthy = (read(1, "globals", DocumentQuery(level=level)) for level in ("", "nodes=1", "nodes=2"))
+    for read in (get_layers, get_history):
+        root, failed, healthy = (
+            read(cloud.reader, 1, "globals", DocumentQuery(level=level)) for level in ("", "nodes=1", "nodes=2")
+        )
         assert (root.status, failed.status, healthy.status, healthy.status_details) == (
             "ERROR",
             "ERROR",
@@ -203,6 +209,6 @@ def test_file_page_shows_only_the_problems_of_its_node(cloud: WatchedCloud) -> N
 @pytest.mark.parametrize("source", ["astute", "override/node"])
 def test_file_page_does_not_list_the_siblings_of_an_overridden_key(cloud: WatchedCloud, source: str) -> None:
     cloud.run("override", "set", "rabbit.user=other", "--node", 2, "--data-source", source)
-    view = cloud.reader.get_layers(1, source, DocumentQuery(level="nodes=2", key="rabbit."))
+    view = get_layers(cloud.reader, 1, source, DocumentQuery(level="nodes=2", key="rabbit."))
     assert len(view.leaves) > view.overridden_count == 1
     assert [leaf.key for leaf in view.leaves if leaf.overridden or leaf.override_level] == [["rabbit", "user"]]

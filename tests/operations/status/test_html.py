@@ -21,7 +21,8 @@ from configdb_sync.operations.status.history import VersionedCache
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links
 from configdb_sync.operations.status.render.single_file import FileLinks
-from configdb_sync.operations.status.representations import MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
+from configdb_sync.operations.status.views.matrix import MatrixColumn
+from configdb_sync.operations.status.views.runs import RunNodeItem, RunView, UnsafeChangeItem
 from configdb_sync.tenants.representations import SelfLink
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)

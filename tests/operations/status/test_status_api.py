@@ -23,6 +23,10 @@ from configdb_sync.operations.status import queries
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.parameters import MatrixQuery, SearchQuery
 from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.views.environments import list_environments
+from configdb_sync.operations.status.views.findings import list_findings
+from configdb_sync.operations.status.views.matrix import get_matrix
+from configdb_sync.operations.status.views.runs import list_runs
 from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenants.parameters import NumberedPageQuery
 from configdb_sync.tenants.registry import Registry
@@ -57,7 +61,7 @@ def reader(database: Database, database_url: str, registry: Registry) -> StatusR
 
 
 def test_environments_are_listed_with_their_last_run(reader: StatusReader) -> None:
-    (environment,) = reader.list_environments(NumberedPageQuery()).environments
+    (environment,) = list_environments(reader, NumberedPageQuery()).environments
     assert (environment.environment, environment.status, environment.data_source_count) == (ENV, "ERROR", len(SOURCES))
     run = environment.last_run
     assert run is not None
@@ -65,23 +69,23 @@ def test_environments_are_listed_with_their_last_run(reader: StatusReader) -> No
 
 
 def test_matrix_lists_failed_nodes_first(reader: StatusReader) -> None:
-    rows = reader.get_matrix(ENV, MatrixQuery()).view.nodes
+    rows = get_matrix(reader, ENV, MatrixQuery()).view.nodes
     assert [row.node for row in rows] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
     statuses = {row.node: dict(zip(SOURCES, row.statuses, strict=True)) for row in rows}
     assert (statuses["3"]["globals"], statuses["3"]["astute"]) == ("ERROR", "ACTIVE")
     assert statuses["7"]["override/node"] is None
-    assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
-    assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(state=State.FAILED)).view.nodes] == ["3"]
-    (problem,) = reader.get_matrix(ENV, MatrixQuery()).view.nodes[0].problems
+    assert [row.node for row in get_matrix(reader, ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
+    assert [row.node for row in get_matrix(reader, ENV, MatrixQuery(state=State.FAILED)).view.nodes] == ["3"]
+    (problem,) = get_matrix(reader, ENV, MatrixQuery()).view.nodes[0].problems
     assert (problem.data_source, problem.message) == ("globals", "the file changed")
 
 
 def test_runs_are_paginated(reader: StatusReader) -> None:
-    page = reader.list_runs(ENV, NumberedPageQuery(limit=3))
+    page = list_runs(reader, ENV, NumberedPageQuery(limit=3))
     runs = page.runs
     while page.runs_next is not None:
         query = convert_query(dict(parse_qsl(urlsplit(page.runs_next).query)), NumberedPageQuery)
-        page = reader.list_runs(ENV, query)
+        page = list_runs(reader, ENV, query)
         assert len(page.runs) <= 3
         runs += page.runs
     assert [run.transferred_bytes for run in runs] == [1000 * number for number in range(10, 0, -1)]
@@ -92,8 +96,8 @@ def test_matrix_is_cached_until_the_data_changes(
 ) -> None:
     spy = Mock(wraps=read_matrix)
     monkeypatch.setattr(queries, "read_matrix", spy)
-    first_result = reader.get_matrix(ENV, MatrixQuery())
-    second_result = reader.get_matrix(ENV, MatrixQuery())
+    first_result = get_matrix(reader, ENV, MatrixQuery())
+    second_result = get_matrix(reader, ENV, MatrixQuery())
     assert spy.call_count == 1
     assert second_result.view.nodes is first_result.view.nodes
     assert second_result.cache_version == first_result.cache_version
@@ -102,9 +106,9 @@ def test_matrix_is_cached_until_the_data_changes(
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
     database.write(delete_problems)
-    assert reader.get_matrix(ENV, MatrixQuery()).cache_version != first_result.cache_version
+    assert get_matrix(reader, ENV, MatrixQuery()).cache_version != first_result.cache_version
     assert spy.call_count == 2
-    assert reader.get_matrix(ENV, MatrixQuery(status="ERROR")).view.nodes == []
+    assert get_matrix(reader, ENV, MatrixQuery(status="ERROR")).view.nodes == []
 
 
 @pytest.mark.parametrize(
@@ -128,11 +132,11 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
     clock = ManualClock()
     store = FindingStore(database, clock)
     store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
-    assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 1
+    assert list_environments(reader, NumberedPageQuery()).environments[0].finding_count == 1
     store.resolve(ENV, lambda _: True)
-    assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
-    assert reader.list_findings(ENV, SearchQuery()).resolved == []
-    (finding,) = replace(reader, clock=clock).list_findings(ENV, SearchQuery()).resolved
+    assert list_environments(reader, NumberedPageQuery()).environments[0].finding_count == 0
+    assert list_findings(reader, ENV, SearchQuery()).resolved == []
+    (finding,) = list_findings(replace(reader, clock=clock), ENV, SearchQuery()).resolved
     assert finding.kind == "run-failed"
     store.resolve(ENV, lambda _: True)
 
@@ -141,5 +145,5 @@ def test_findings_are_filtered_by_text(reader: StatusReader, database: Database)
     store = FindingStore(database, ManualClock())
     store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "the bus is down")], lambda _: True)
     # An empty field must not be searched as the text "None".
-    assert [reader.list_findings(ENV, SearchQuery(text=text)).count for text in ("BUS", "None")] == [1, 0]
+    assert [list_findings(reader, ENV, SearchQuery(text=text)).count for text in ("BUS", "None")] == [1, 0]
     store.resolve(ENV, lambda _: True)

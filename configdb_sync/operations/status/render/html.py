@@ -37,8 +37,9 @@ from configdb_sync.operations.findings.model import (
     group_findings,
     list_next_commands,
 )
+from configdb_sync.operations.status.file_states import FileStates
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level
-from configdb_sync.operations.status.representations import FileStates, MatrixColumn, MatrixView
+from configdb_sync.operations.status.views.matrix import MatrixColumn, MatrixView
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400

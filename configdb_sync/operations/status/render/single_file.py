@@ -11,17 +11,14 @@ from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
 from configdb_sync.operations.status.queries import SourceOwner
-from configdb_sync.operations.status.reader import NodeStates, StatusReader
+from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
-from configdb_sync.operations.status.representations import (
-    EnvironmentStatus,
-    LayersView,
-    MatrixView,
-    OverridePage,
-    RunItem,
-    VersionItem,
-)
+from configdb_sync.operations.status.views.documents import LayersView, VersionItem, get_history, get_layers
+from configdb_sync.operations.status.views.environments import EnvironmentStatus
+from configdb_sync.operations.status.views.matrix import MatrixView, NodeStates, get_matrix
+from configdb_sync.operations.status.views.overrides import OverridePage, list_overrides
+from configdb_sync.operations.status.views.runs import RunItem, list_runs
 from configdb_sync.tenants.errors import ResourceNotFoundError
 from configdb_sync.tenants.parameters import NumberedPageQuery
 
@@ -112,11 +109,11 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
 
 def _build_section(reader: StatusReader, environment_id: int, links: FileLinks) -> _EnvironmentSection:
     section = _EnvironmentSection(
-        matrix=reader.get_matrix(environment_id, MatrixQuery()).view,
-        runs=reader.list_runs(environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
+        matrix=get_matrix(reader, environment_id, MatrixQuery()).view,
+        runs=list_runs(reader, environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
     )
     try:
-        section.overrides = reader.list_overrides(environment_id, OverridesQuery(limit=reader.limits.max_page_size))
+        section.overrides = list_overrides(reader, environment_id, OverridesQuery(limit=reader.limits.max_page_size))
         _add_documents(reader, section)
     except ConfigDBSyncError as error:
         section.error_message = str(error)
@@ -143,13 +140,13 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
     """Return a data source's keys and override history at a level, or None if ConfigDB has no such document."""
     resource = owner.resource
     try:
-        layers = reader.get_layers(resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
+        layers = get_layers(reader, resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
     except (NotFoundError, ResourceNotFoundError, UnknownNodeError):
         return None  # The node failed before its first upload.
     client = reader.require_document_reader().get_client()
     has_versions = client.keeps_versions and any(leaf.override_level for leaf in layers.leaves)
     versions = (
-        reader.get_history(resource.environment, resource.name, DocumentQuery(level=level)).versions
+        get_history(reader, resource.environment, resource.name, DocumentQuery(level=level)).versions
         if has_versions
         else []
     )

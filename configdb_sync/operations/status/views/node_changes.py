@@ -6,6 +6,7 @@ import contextlib
 import json
 from collections.abc import Iterable, Iterator
 from datetime import datetime
+from typing import Literal
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
 from configdb_sync.basics.common.masking import Masker
@@ -20,11 +21,24 @@ from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.storage import RENDER_COMMENT
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.queries import list_version_changes
-from configdb_sync.operations.status.representations import KeyChangeItem, NodeChangeItem, build_version_item
+from configdb_sync.operations.status.views.documents import KeyChangeItem, build_version_item
+from configdb_sync.tenants.representations import Body, Count
 
 MAX_CHANGES = 10
 _MAX_KEYS_PER_CHANGE = 5
 _MAX_VALUE_LENGTH = 100
+
+
+class NodeChangeItem(Body, kw_only=True):
+    """A change to a node's rules or to one of its documents. ``data_source`` is null for a rule change."""
+
+    time: datetime
+    kind: Literal["rules", "values", "overrides"]
+    data_source: str | None
+    author: str | None
+    comment: str | None
+    changes: list[KeyChangeItem]
+    omitted_change_count: Count
 
 
 def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator[NodeChangeItem]:

@@ -1,0 +1,36 @@
+"""Filter and paginate the lists of the status views."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
+
+from configdb_sync.tenants.parameters import Query
+from configdb_sync.tenants.queries import Page, build_page
+from configdb_sync.tenants.urls import build_next_url
+
+T = TypeVar("T")
+
+
+def any_field_contains(fields: Iterable[str | None], text: str | None) -> bool:
+    """Return whether a field contains ``text``, ignoring case. Without a text, everything matches."""
+    return not text or any(text.casefold() in field.casefold() for field in fields if field)
+
+
+def format_marker(fields: Sequence[object]) -> str:
+    """Combine the fields that identify a list item into a pagination marker."""
+    return json.dumps(fields, separators=(",", ":"))
+
+
+def paginate(items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:
+    """Return the page that follows the item identified by ``marker``, or the first page if there is no such item."""
+    markers = [] if marker is None else [get_marker(item) for item in items]
+    start = markers.index(marker) + 1 if marker in markers else 0
+    return build_page(items[start:], limit, get_marker)
+
+
+def build_next_page_url(url: str, query: Query, marker: str | None) -> str | None:
+    """Return the URL of the page after ``marker`` with the same parameters, or None if there is no such page."""
+    parameters = {name: value for name, value in query.to_parameters().items() if name != "marker"}
+    return build_next_url(url, marker, **parameters)

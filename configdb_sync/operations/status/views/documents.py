@@ -1,0 +1,201 @@
+"""A data source's keys at one level, and the versions of its documents."""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime
+
+import msgspec
+from msgspec import UNSET
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.errors import SettingsError
+from configdb_sync.operations.status import queries
+from configdb_sync.operations.status.effective_leaves import Leaf, list_leaves, read_levels, restrict_overrides
+from configdb_sync.operations.status.errors import StatusNotFoundError
+from configdb_sync.operations.status.lists import build_next_page_url, format_marker, paginate
+from configdb_sync.operations.status.parameters import DocumentQuery
+from configdb_sync.operations.status.publisher import read_decision
+from configdb_sync.operations.status.queries import SourceOwner, VersionChanges
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.urls import build_document_url
+from configdb_sync.tenants.parameters import parse_level
+from configdb_sync.tenants.queries import build_document_address
+from configdb_sync.tenants.representations import Body, Count, DataSourceView, build_data_source_view
+from configdb_sync.tenants.status import format_status
+
+_VERSIONS_PER_PAGE = 10
+_VERSION_NUMBER = re.compile("[0-9]{1,18}")
+
+
+class LeafItem(Body, kw_only=True):
+    """One key of a document, with its uploaded value, override and effective value. Missing values are omitted."""
+
+    key: list[str]
+    values: Json = UNSET
+    override: Json = UNSET
+    effective: Json = UNSET
+    overridden: bool
+    level: str | None
+    override_level: str | None
+
+
+class LayersView(DataSourceView, kw_only=True):
+    """A page of a data source's keys at one level, with overridden keys first. The counts cover all pages."""
+
+    level: dict[str, str]
+    key_count: Count
+    overridden_count: Count
+    leaves: list[LeafItem]
+    leaves_next: str | None
+
+
+class KeyChangeItem(Body, kw_only=True):
+    """A changed key. ``before`` and ``after`` are masked, truncated strings, or null if the key is absent."""
+
+    key: list[str]
+    before: str | None
+    after: str | None
+
+
+class VersionItem(Body, kw_only=True):
+    """A version of a document. The changes are null if the previous version is no longer stored."""
+
+    version: Count
+    time: datetime
+    author: str | None
+    run: str | None
+    comment: str | None
+    changes: list[KeyChangeItem] | None
+    omitted_change_count: Count
+
+
+class HistoryView(DataSourceView, kw_only=True):
+    """A page of the version history for a data source's values or overrides at one level, newest first."""
+
+    level: dict[str, str]
+    kind: str
+    versions: list[VersionItem]
+    versions_next: str | None
+
+
+def get_layers(reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery) -> LayersView:
+    """Return a page of a data source's keys at a level, each with its value, override and effective value."""
+    owner, address = _locate_document(reader, environment_id, data_source, query)
+    client = reader.require_document_reader().get_client()
+    all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
+    if any(leaf.override_level for leaf in all_leaves) and (node := _find_node(reader, address)):
+        statuses = reader.require_document_reader().list_overrides(environment_id, expiring=None, node=node.id)
+        all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
+    masker = reader.require_document_reader().load_masker(address.env, address.levels)
+    # Key paths can contain secrets, so mask them first. Otherwise a secret could appear in the pagination marker,
+    # or be guessed letter by letter with the filter.
+    leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
+    if query.key:
+        leaves = [(key, leaf) for key, leaf in leaves if query.key.casefold() in format_key(key).casefold()]
+    limit = reader.limits.select_page_size(query.limit, reader.limits.max_page_size)
+    page = paginate(leaves, query.marker, limit, lambda item: format_marker(item[0]))
+    return LayersView(
+        **msgspec.structs.asdict(_build_document_view(reader, owner, address)),
+        level=dict(address.levels),
+        key_count=len(all_leaves),
+        overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
+        leaves=[build_leaf_item(leaf, masker) for _, leaf in page.items],
+        leaves_next=build_next_page_url(build_document_url(environment_id, data_source), query, page.marker),
+    )
+
+
+def get_history(reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery) -> HistoryView:
+    """Return a page of the versions of a data source's overrides or values at a level."""
+    owner, address = _locate_document(reader, environment_id, data_source, query)
+    if query.marker is not None and not _VERSION_NUMBER.fullmatch(query.marker):
+        raise SettingsError(
+            "the 'marker' parameter of a version history must be a version number",
+            hint="omit `marker` to start at the newest version",
+        )
+    client = reader.require_document_reader().get_client()
+    if not client.keeps_versions:
+        raise StatusNotFoundError(f"{client.get_capabilities().server_name} does not store document versions")
+    page = queries.list_version_changes(
+        client,
+        address,
+        query.kind,
+        masker=reader.require_document_reader().load_masker(address.env, address.levels),
+        before_version=None if query.marker is None else int(query.marker),
+        limit=reader.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
+    )
+    return HistoryView(
+        **msgspec.structs.asdict(_build_document_view(reader, owner, address)),
+        level=dict(address.levels),
+        kind=query.kind,
+        versions=[build_version_item(version) for version in page.items],
+        versions_next=build_next_page_url(build_document_url(environment_id, data_source), query, page.marker),
+    )
+
+
+def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
+    """Return one key of a document with its value, override and effective value. Secrets are masked."""
+
+    def mask(value: Json) -> Json:
+        return UNSET if value is ABSENT else masker.mask(leaf.path, value)
+
+    return LeafItem(
+        key=list(masker.mask_path(leaf.path)),
+        values=mask(leaf.values),
+        override=mask(leaf.override),
+        effective=mask(leaf.effective),
+        overridden=leaf.is_overridden,
+        level=leaf.level,
+        override_level=leaf.override_level,
+    )
+
+
+def build_version_item(version_changes: VersionChanges) -> VersionItem:
+    """Return the representation of a version."""
+    changes = None
+    if version_changes.changes is not None:
+        changes = [
+            KeyChangeItem(key=list(change.path), before=change.before, after=change.after)
+            for change in version_changes.changes
+        ]
+    return VersionItem(
+        version=version_changes.version.number,
+        time=datetime.fromisoformat(version_changes.version.time),
+        author=version_changes.version.author,
+        run=version_changes.version.run,
+        comment=version_changes.version.comment,
+        changes=changes,
+        omitted_change_count=version_changes.omitted_count,
+    )
+
+
+def _locate_document(
+    reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery
+) -> tuple[SourceOwner, DocumentAddress]:
+    owner = reader.read_owners(environment_id).get(data_source)
+    if owner is None:
+        raise StatusNotFoundError(f"data source not found in environment {environment_id}")
+    address = build_document_address(owner.resource, parse_level(query.level))
+    return owner, reader.require_document_reader().resolve(address)
+
+
+def _find_node(reader: StatusReader, address: DocumentAddress) -> Node | None:
+    """Return the node that a document belongs to, or None if the document is above the node level."""
+    nodes = reader.load_nodes(address.env).values() if address.levels else ()
+    return next((node for node in nodes if node.levels[-1:] == address.levels[-1:]), None)
+
+
+def _build_document_view(reader: StatusReader, owner: SourceOwner, address: DocumentAddress) -> DataSourceView:
+    """Return a data source with its status. If ``address`` refers to a node, the status is that of its file."""
+    view = build_data_source_view(owner.tenant, owner.resource)
+    if not view.status_details or owner.resource.is_set_by_driver or (node := _find_node(reader, address)) is None:
+        return view
+    _, matrix, _ = reader.read_matrix(address.env)
+    column = matrix.data_sources.index(view.name)
+    state = next((row.states[column] for row in matrix.rows if row.node == node.id), None)
+    status, details = read_decision(reader.history, address.env).get_file_status(node.id, view.name, state)
+    return msgspec.structs.replace(view, status=format_status(status), status_details=details)

@@ -1,0 +1,300 @@
+"""The table that shows the status of each data source on each node."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+
+from configdb_sync.basics.common.names import parse_level_path
+from configdb_sync.configdb.client.addresses import Addresses
+from configdb_sync.configdb.client.model import OverrideSummary
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
+from configdb_sync.operations.status import overview, queries
+from configdb_sync.operations.status.decision import Decision
+from configdb_sync.operations.status.file_states import (
+    FileStates,
+    OverrideProgress,
+    ProgressReader,
+    compute_file_states,
+    count_states,
+    list_deployments,
+)
+from configdb_sync.operations.status.lists import build_next_page_url, paginate
+from configdb_sync.operations.status.parameters import MatrixQuery
+from configdb_sync.operations.status.publisher import read_decision
+from configdb_sync.operations.status.queries import SourceOwner
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.urls import build_environment_url
+from configdb_sync.operations.status.views.runs import RunItem, read_last_runs
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.representations import Body, Count, SelfLink
+from configdb_sync.tenants.status import StatusName, format_status
+from configdb_sync.tenants.urls import build_url
+
+FileStatuses = tuple[StatusName | None, ...]
+"""The statuses of a node's files, with one entry per matrix column."""
+
+
+class MatrixColumn(Body, kw_only=True):
+    """A data source's column in the node status table.
+
+    ``status`` and ``links`` are null if no tenant owns the data source.
+    """
+
+    name: str
+    tenant: str | None = None
+    status: StatusName | None = None
+    status_details: str | None = None
+    links: SelfLink | None = None
+
+
+class NodeProblemItem(Body, kw_only=True):
+    """A problem from a node's last sync. ``data_source`` is null if the problem affects the whole node."""
+
+    data_source: str | None
+    message: str
+
+
+class MatrixRow(Body, kw_only=True):
+    """A node's row in the status table, which has one column per data source.
+
+    ``statuses`` and ``states`` contain one entry per column. Each entry in ``states`` is a list, because a file can be
+    in several states at the same time. ``overridden`` is true if there are overrides at the node level.
+    """
+
+    node: str
+    fqdn: str | None
+    roles: tuple[str, ...]
+    level: dict[str, str] | None
+    statuses: tuple[str | None, ...]
+    states: FileStates
+    run: str | None
+    run_started_at: datetime | None
+    run_failed: bool
+    overridden: bool
+    problems: list[NodeProblemItem]
+
+
+class MatrixView(Body, kw_only=True):
+    """One page of the table that shows the status of each data source on each node.
+
+    ``deployments`` lists the deployment states, such as "being deployed", that occur among the synced keys. This list
+    and the totals cover all nodes, including nodes on other pages.
+    """
+
+    environment: Count
+    node_count: Count
+    document_counts: dict[str, Count]
+    state_counts: dict[str, Count]
+    node_state_counts: dict[str, Count]
+    deployments: tuple[DeploymentState, ...] = ()
+    edited_nodes: list[str]
+    last_run: RunItem | None
+    data_sources: list[MatrixColumn]
+    nodes: list[MatrixRow]
+    nodes_next: str | None
+
+
+@dataclass(frozen=True)
+class MatrixResult:
+    """One page of the table that shows the status of each data source on each node.
+
+    Attributes:
+        view: The response body.
+        is_fresh: Whether all status drivers responded.
+        cache_version: Changes whenever the rows may have changed.
+    """
+
+    view: MatrixView
+    is_fresh: bool
+    cache_version: tuple[object, ...]
+
+
+@dataclass(frozen=True)
+class NodeStates:
+    """The number of nodes in each state, and the deployment states that occur among the synced keys."""
+
+    counts: dict[str, int]
+    deployments: tuple[DeploymentState, ...]
+
+
+@dataclass(frozen=True)
+class EnvironmentFiles:
+    """Cached file states for an environment. ``cache_version`` changes whenever another field may have changed."""
+
+    owners: dict[str, SourceOwner]
+    matrix: SyncMatrix
+    addresses: Addresses
+    states_by_node: dict[str, FileStates]
+    statuses_by_node: dict[str, FileStatuses]
+    roles_by_node: dict[str, tuple[str, ...]]
+    overridden_ids: set[str]
+    document_counts: dict[str, int]
+    state_counts: dict[str, int]
+    node_states: dict[str, set[State]]
+    node_state_counts: dict[str, int]
+    deployments: tuple[DeploymentState, ...]
+    key_states: Sequence[KeyState] | None
+    cache_version: object
+
+
+def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) -> MatrixResult:
+    """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
+    limit = reader.limits.select_page_size(query.limit, reader.limits.max_page_size)
+    is_fresh = reader.refresh_status(environment_id)
+    files = read_files(reader, environment_id)
+
+    def build_page_rows() -> tuple[list[MatrixRow], str | None]:
+        rows = [
+            row
+            for row in queries.filter_rows(files.matrix.rows, query.node)
+            if query.status is None or query.status in {name or "null" for name in files.statuses_by_node[row.node]}
+            if query.state is None or query.state in files.node_states[row.node]
+        ]
+        rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
+        page = paginate(rows, query.marker, limit, lambda row: row.node)
+        items = build_matrix_rows(page.items, files)
+        return items, page.marker
+
+    nodes, next_marker = reader.history.cache.get_or_compute(
+        ("nodes", environment_id, limit, query), files.cache_version, build_page_rows
+    )
+    edited_ids = {edit.node for edit in overview.list_uploaded_edits(reader.findings, environment_id)}
+    view = MatrixView(
+        environment=environment_id,
+        node_count=len(files.matrix.rows),
+        document_counts=files.document_counts,
+        state_counts=files.state_counts,
+        node_state_counts=files.node_state_counts,
+        deployments=files.deployments,
+        edited_nodes=[row.node for row in files.matrix.rows if row.node in edited_ids],
+        last_run=read_last_runs(reader, [environment_id]).get(environment_id),
+        data_sources=[_build_matrix_column(name, files.owners.get(name)) for name in files.matrix.data_sources],
+        nodes=nodes,
+        nodes_next=build_next_page_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
+    )
+    return MatrixResult(view, is_fresh, (files.cache_version, limit, query))
+
+
+def count_node_states(reader: StatusReader, environment_id: int) -> NodeStates:
+    """Return the number of nodes in each state. ``get_matrix`` reports the same numbers."""
+    files = read_files(reader, environment_id)
+    return NodeStates(files.node_state_counts, files.deployments)
+
+
+def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False) -> EnvironmentFiles:
+    """Return the states of an environment's files. With ``wait``, wait until a large environment has been read."""
+    findings = reader.findings.list_open(environment_id)
+    owners, matrix, matrix_version = reader.read_matrix(environment_id, findings)
+    get_client, progress = None, OverrideProgress()
+    if reader.documents is not None:
+        get_client = reader.documents.get_client
+        progress = ProgressReader(reader.history, reader.documents, reader.clock, wait or reader.always_wait).read(
+            matrix, matrix_version
+        )
+    addresses = reader.history.get_addresses(environment_id, get_client, matrix_version)
+    decision = read_decision(reader.history, environment_id)
+    cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings, decision)
+
+    def build() -> EnvironmentFiles:
+        states_by_node = compute_file_states(matrix, progress.key_states, findings)
+        node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
+        statuses_by_node = {row.node: _list_file_statuses(decision, matrix, row) for row in matrix.rows}
+        nodes: dict[str, Node] = {}
+        # The version is None if ConfigDB is unavailable. In that case, the matrix is built without node roles.
+        if progress.cache_version is not None:
+            with contextlib.suppress(ConfigDBSyncError):
+                nodes = reader.load_nodes(environment_id)
+        return EnvironmentFiles(
+            owners,
+            matrix,
+            addresses,
+            states_by_node,
+            statuses_by_node,
+            {node.id: node.roles for node in nodes.values()},
+            _find_overridden_ids(matrix.rows, progress.summaries, addresses),
+            _count_documents(statuses_by_node.values()),
+            count_states(states for files in states_by_node.values() for states in files),
+            node_states,
+            count_states(node_states.values()),
+            list_deployments(progress.key_states),
+            progress.key_states,
+            cache_version,
+        )
+
+    return reader.history.cache.get_or_compute(("files", environment_id), cache_version, build)
+
+
+def build_matrix_rows(rows: Sequence[NodeRow], files: EnvironmentFiles) -> list[MatrixRow]:
+    """Return the rows of the node status table, one per node."""
+
+    def resolve_level(row: NodeRow) -> dict[str, str] | None:
+        levels = files.addresses.resolve_node(row.node, row.fqdn)
+        return None if levels is None else dict(levels)
+
+    return [
+        MatrixRow(
+            node=row.node,
+            fqdn=row.fqdn,
+            roles=files.roles_by_node.get(row.node, ()),
+            level=resolve_level(row),
+            statuses=files.statuses_by_node[row.node],
+            states=files.states_by_node[row.node],
+            run=row.run,
+            run_started_at=row.time,
+            run_failed=row.failed,
+            overridden=row.node in files.overridden_ids,
+            problems=[
+                NodeProblemItem(data_source=problem.data_source, message=problem.message) for problem in row.problems
+            ],
+        )
+        for row in rows
+    ]
+
+
+def _build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
+    """Return a data source's column for the node status table."""
+    if owner is None:
+        return MatrixColumn(name=name)
+    return MatrixColumn(
+        name=name,
+        tenant=owner.tenant,
+        status=format_status(owner.resource.status),
+        status_details=owner.resource.details,
+        links=SelfLink(self=build_url(ResourcePath(owner.tenant, owner.resource.environment, name))),
+    )
+
+
+def _count_documents(rows: Iterable[FileStatuses]) -> dict[str, int]:
+    """Return the number of documents in each status, most urgent first."""
+    counts = Counter(status for row in rows for status in row)
+    return {"ERROR": counts["ERROR"], "BUILD": counts["BUILD"], "ACTIVE": counts["ACTIVE"]}
+
+
+def _find_overridden_ids(
+    rows: Iterable[NodeRow], overrides: Iterable[OverrideSummary], addresses: Addresses
+) -> set[str]:
+    """Return the IDs of the nodes that have overrides at the node level."""
+    overridden_levels = {parse_level_path(override.level_path)[-1:] for override in overrides}
+    levels_by_node = {row.node: addresses.resolve_node(row.node, row.fqdn) for row in rows if overridden_levels}
+    return {node_id for node_id, levels in levels_by_node.items() if levels and levels[-1:] in overridden_levels}
+
+
+def _list_file_statuses(decision: Decision, matrix: SyncMatrix, row: NodeRow) -> FileStatuses:
+    files = zip(matrix.data_sources, row.states, strict=True)
+    return tuple(format_status(decision.get_file_status(row.node, *file)[0]) for file in files)
+
+
+def _rank_node_by_urgency(row: NodeRow, files: EnvironmentFiles) -> tuple[bool, ...]:
+    """Return a sort key that lists failed nodes first, then pending, drifted, synced and overridden nodes."""
+    states = files.node_states[row.node]
+    return (
+        *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
+        row.node not in files.overridden_ids,
+    )
