@@ -19,7 +19,7 @@ from configdb_sync.errors import NodeError
 
 
 @dataclass(frozen=True)
-class NodeValues:
+class NodeLookups:
     """The results of the lookups on one node, by key name. A key that the node does not have is in neither mapping.
 
     Attributes:
@@ -41,7 +41,7 @@ class NodeValuesPage:
         marker: The ID of the last node if more nodes follow, or else None.
     """
 
-    nodes: Sequence[NodeValues]
+    nodes: Sequence[NodeLookups]
     warnings: Mapping[str, Sequence[str]]
     marker: str | None = None
 
@@ -65,9 +65,9 @@ def look_up_values(
     for node, settings in nodes:
         if isinstance(settings, NodeError):
             reason = f"ConfigDB's copy of the node's files is incomplete: {settings.message}"
-            results.append(NodeValues(node, errors=dict.fromkeys(keys, reason)))
+            results.append(NodeLookups(node, errors=dict.fromkeys(keys, reason)))
             continue
-        result = NodeValues(node)
+        result = NodeLookups(node)
         for name, key in keys.items():
             key_merge = merge or find_key_readers(reader_map, settings, key).default_merge
             try:

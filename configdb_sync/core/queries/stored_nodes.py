@@ -22,7 +22,7 @@ from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
-from configdb_sync.core.queries.node_values import NodeValues, NodeValuesPage, look_up_values
+from configdb_sync.core.queries.node_values import NodeLookups, NodeValuesPage, look_up_values
 from configdb_sync.core.queries.results import Comparison, MatchT, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
@@ -153,7 +153,7 @@ class StoredNodes:
             settings = (node_settings for _, node_settings in results)
             page = look_up_values(zip(nodes, settings, strict=True), keys, merge, reader_map)
         else:
-            page = NodeValuesPage(list(map(NodeValues, nodes)), {})
+            page = NodeValuesPage(list(map(NodeLookups, nodes)), {})
         warnings = dict(page.warnings)
         if missing_ids := [node.id for node in nodes if node.id in self.inventory.missing_ids]:
             warnings[

@@ -77,7 +77,7 @@ _NODE_FAILURE_OUTCOMES = frozenset(
 
 
 @dataclass(frozen=True)
-class Evidence:
+class EnvironmentFacts:
     """What the state database knows about an environment.
 
     Attributes:
@@ -116,7 +116,7 @@ class Reason(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Decision:
+class StatusDecision:
     """The status and details of an environment's data sources and files.
 
     Attributes:
@@ -139,12 +139,12 @@ class Decision:
         return _combine(reasons, is_synced=state is not None)
 
 
-def decide_status(evidence: Evidence, now: datetime) -> Decision:
+def decide_status(facts: EnvironmentFacts, now: datetime) -> StatusDecision:
     """Return the status of an environment's data sources and files. ``now`` decides which rules have expired.
 
     While a sync is running, all data sources are BUILD, because the sync may create or repair any of their files.
     """
-    matrix = evidence.matrix
+    matrix = facts.matrix
     sources_by_node: dict[str | None, set[str]] = {
         row.node: {name for name, state in zip(matrix.data_sources, row.states, strict=True) if state}
         for row in matrix.rows
@@ -153,19 +153,19 @@ def decide_status(evidence: Evidence, now: datetime) -> Decision:
 
     reasons_by_file: dict[tuple[str | None, str], list[Reason]] = defaultdict(list)
     reasons_by_source: dict[str, list[Reason]] = defaultdict(list)
-    for reason in _iter_reasons(evidence, sources_by_node, now):
-        for source in _select_sources(reason, evidence.owned_sources, sources_by_node):
+    for reason in _iter_reasons(facts, sources_by_node, now):
+        for source in _select_sources(reason, facts.owned_sources, sources_by_node):
             reasons_by_file[reason.node, source].append(reason)
             reasons_by_source[source].append(reason)
 
     if (run := matrix.latest_run) and run.outcome == RUNNING:
-        return Decision(dict.fromkeys(evidence.owned_sources, describe_running_sync(run.id)), run.id, reasons_by_file)
-    updates = {
-        name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in evidence.owned_sources
-    }
-    expiry_times = (entry.time for node in evidence.tracked_nodes.values() for entry in node.expiries)
+        return StatusDecision(
+            dict.fromkeys(facts.owned_sources, describe_running_sync(run.id)), run.id, reasons_by_file
+        )
+    updates = {name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in facts.owned_sources}
+    expiry_times = (entry.time for node in facts.tracked_nodes.values() for entry in node.expiries)
     next_expiry = min((time for time in expiry_times if time > now), default=None)
-    return Decision(updates, None, reasons_by_file, next_expiry)
+    return StatusDecision(updates, None, reasons_by_file, next_expiry)
 
 
 def _select_sources(
@@ -201,32 +201,32 @@ def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
 
 
 def _iter_reasons(
-    evidence: Evidence, sources_by_node: Mapping[str | None, set[str]], now: datetime
+    facts: EnvironmentFacts, sources_by_node: Mapping[str | None, set[str]], now: datetime
 ) -> Iterator[Reason]:
-    if run := evidence.matrix.latest_run:
-        yield from _explain_run(run, evidence)
-    for row in evidence.matrix.rows:
+    if run := facts.matrix.latest_run:
+        yield from _explain_run(run, facts)
+    for row in facts.matrix.rows:
         sources = sources_by_node[row.node] or sources_by_node[None]
         for problem in row.problems:
-            yield from _explain_problem(row.node, problem, sources, evidence.owned_sources)
-        if row.node in evidence.unchecked_ids:
+            yield from _explain_problem(row.node, problem, sources, facts.owned_sources)
+        if row.node in facts.unchecked_ids:
             yield Reason(Status.ACTIVE, UNCHECKED_TEXT, row.node)
-    for node_id in evidence.erased_ids:
+    for node_id in facts.erased_ids:
         yield Reason(Status.ACTIVE, ERASED_TEXT, node_id)
-    if evidence.has_removed_nodes and not (evidence.matrix.rows or evidence.erased_ids):
+    if facts.has_removed_nodes and not (facts.matrix.rows or facts.erased_ids):
         yield Reason(Status.ACTIVE, "all nodes have been removed")
-    for node_id in sorted(evidence.tracked_nodes, key=natural_sort_key):
-        yield from _explain_keys(node_id, evidence.tracked_nodes[node_id].apply_expiries(now))
-    yield from _explain_findings(evidence.findings, evidence.tracked_nodes.values(), sources_by_node[None])
+    for node_id in sorted(facts.tracked_nodes, key=natural_sort_key):
+        yield from _explain_keys(node_id, facts.tracked_nodes[node_id].apply_expiries(now))
+    yield from _explain_findings(facts.findings, facts.tracked_nodes.values(), sources_by_node[None])
 
 
-def _explain_run(run: StoredRun, evidence: Evidence) -> Iterator[Reason]:
+def _explain_run(run: StoredRun, facts: EnvironmentFacts) -> Iterator[Reason]:
     """Yield a reason if the latest sync failed as a whole. The failures of single nodes have their own reasons."""
-    is_node_failure = run.outcome in _NODE_FAILURE_OUTCOMES and evidence.has_failed_nodes
+    is_node_failure = run.outcome in _NODE_FAILURE_OUTCOMES and facts.has_failed_nodes
     if run.outcome in {ExitCode.OK.name, RUNNING} or is_node_failure:
         return
     # Once the watcher has compared the files, its findings show what the sync has left undone.
-    is_rechecked = evidence.checked_at is not None and evidence.checked_at > (run.finished or run.started)
+    is_rechecked = facts.checked_at is not None and facts.checked_at > (run.finished or run.started)
     text = f"run {run.id} died" if run.outcome == DIED else f"run {run.id} ended with {run.outcome}"
     yield Reason(Status.ACTIVE if is_rechecked else Status.ERROR, text)
 

@@ -16,7 +16,7 @@ from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
 from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
-from configdb_sync.operations.status.decision import Decision, Evidence, decide_status
+from configdb_sync.operations.status.decision import EnvironmentFacts, StatusDecision, decide_status
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.queries import read_node_matrix, read_owners
 from configdb_sync.tenants.registry import Registry
@@ -26,13 +26,13 @@ from configdb_sync.tenants.status import StatusUpdate, rank_status
 _MAX_WRITES = 3
 
 
-def read_decision(history: StatusHistory, environment_id: int) -> Decision:
-    """Return the current status of an environment's data sources and files. It is cached until the evidence changes."""
+def read_decision(history: StatusHistory, environment_id: int) -> StatusDecision:
+    """Return the current status of an environment's data sources and files. It is cached until the facts change."""
     database, store = history.database, FindingStore(history.database, history.clock)
     owned_sources = frozenset(Registry(database).read_owned_definition_ids(environment_id))
     watch_round = store.read_rounds().get(environment_id)
     if watch_round is not None and watch_round.outcome == FORGOTTEN:
-        return Decision(dict.fromkeys(owned_sources, (None, None)))
+        return StatusDecision(dict.fromkeys(owned_sources, (None, None)))
     findings = store.list_open(environment_id)
     matrix, matrix_version = read_node_matrix(history, owned_sources, environment_id, findings)
     tracker = DeploymentTracker(database, environment_id)
@@ -40,8 +40,8 @@ def read_decision(history: StatusHistory, environment_id: int) -> Decision:
     checked_at = None if watch_round is None else watch_round.last_completed
     now = history.clock.now()
 
-    def decide() -> Decision:
-        evidence = Evidence(
+    def decide() -> StatusDecision:
+        facts = EnvironmentFacts(
             matrix,
             owned_sources,
             findings,
@@ -52,7 +52,7 @@ def read_decision(history: StatusHistory, environment_id: int) -> Decision:
             erased_ids=ErasedNodeStore(database, environment_id).load(),
             has_removed_nodes=bool(RemovedNodeStore(database, environment_id).load()),
         )
-        return decide_status(evidence, now)
+        return decide_status(facts, now)
 
     version = (matrix_version, owned_sources, findings, tracker.store.read_stamp(), unchecked_ids, checked_at)
     cache_key = ("decision", environment_id)

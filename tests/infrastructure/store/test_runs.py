@@ -29,7 +29,7 @@ from configdb_sync.infrastructure.store.runs import (
     RunStore,
 )
 from configdb_sync.infrastructure.store.sync_states import read_matrix
-from configdb_sync.operations.status.decision import Evidence, decide_status
+from configdb_sync.operations.status.decision import EnvironmentFacts, decide_status
 from configdb_sync.tenants.status import Status, StatusUpdate
 from tests.support.clocks import ManualClock
 
@@ -196,8 +196,8 @@ def test_run_is_found_by_id_prefix(begin_run: BeginRun, run_store: RunStore) -> 
 
 def read_statuses(database: Database, run_store: RunStore) -> dict[str, StatusUpdate]:
     matrix = read_matrix(database, run_store, 5, ())
-    evidence = Evidence(matrix, matrix.data_sources, has_failed_nodes=any(row.failed for row in matrix.rows))
-    return dict(decide_status(evidence, datetime.now(UTC)).sources)
+    facts = EnvironmentFacts(matrix, matrix.data_sources, has_failed_nodes=any(row.failed for row in matrix.rows))
+    return dict(decide_status(facts, datetime.now(UTC)).sources)
 
 
 def test_data_source_state_reflects_active_dead_and_failed_runs(

@@ -12,7 +12,7 @@ from configdb_sync.core.overrides.tracking.states import KeyCheck, TrackedNode
 from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import MatrixInput, SyncMatrix, build_matrix
 from configdb_sync.operations.findings.model import Finding, FindingKind
-from configdb_sync.operations.status.decision import STATUS_BY_FINDING, Evidence, decide_status
+from configdb_sync.operations.status.decision import STATUS_BY_FINDING, EnvironmentFacts, decide_status
 from configdb_sync.tenants.status import Status
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -29,7 +29,7 @@ def build_synced_matrix(*problems: Problem, node_id: str = "1") -> SyncMatrix:
 def test_finding_has_the_documented_status_and_reveals_nothing(kind: FindingKind) -> None:
     (documented,) = re.findall(rf"^\| `{kind}` \| `?(\w*)`? ?\|", REFERENCE.read_text(), re.MULTILINE)
     finding = Finding(5, kind, "private text", "1", "node", key="private.key", count=0)
-    sources = decide_status(Evidence(build_synced_matrix(), SOURCES, [finding]), NOW).sources
+    sources = decide_status(EnvironmentFacts(build_synced_matrix(), SOURCES, [finding]), NOW).sources
     assert (sources["cluster"], sources["unused"]) == ((Status.ACTIVE, None), (None, None))
     status, details = sources["node"]
     if STATUS_BY_FINDING[kind] is not None:
@@ -41,7 +41,7 @@ def test_finding_has_the_documented_status_and_reveals_nothing(kind: FindingKind
 @pytest.mark.parametrize("node_id", ["1", "2"], ids=["synced node", "new node"])
 def test_failure_of_a_whole_node_is_quoted_only_for_the_file_that_it_names(node_id: str) -> None:
     matrix = build_synced_matrix(Problem(None, "file node.yaml: private"), node_id=node_id)
-    assert decide_status(Evidence(matrix, SOURCES), NOW).sources == {
+    assert decide_status(EnvironmentFacts(matrix, SOURCES), NOW).sources == {
         "node": (Status.ERROR, f"node {node_id}: file node.yaml: private"),
         "cluster": (Status.ERROR, f"node {node_id}: cannot be synced"),
         "unused": (None, None),
@@ -50,16 +50,18 @@ def test_failure_of_a_whole_node_is_quoted_only_for_the_file_that_it_names(node_
 
 def test_failure_that_names_both_base_files_is_not_quoted() -> None:
     matrix = build_synced_matrix(Problem(None, "file node.yaml and cluster.yaml: the node's files have uid private"))
-    sources = decide_status(Evidence(matrix, SOURCES), NOW).sources
+    sources = decide_status(EnvironmentFacts(matrix, SOURCES), NOW).sources
     assert sources["node"] == sources["cluster"] == (Status.ERROR, "node 1: cannot be synced")
 
 
 def test_failure_of_a_file_without_an_owner_is_not_lost() -> None:
-    sources = decide_status(Evidence(build_synced_matrix(Problem("plugins/new", "broken")), SOURCES), NOW).sources
+    sources = decide_status(
+        EnvironmentFacts(build_synced_matrix(Problem("plugins/new", "broken")), SOURCES), NOW
+    ).sources
     assert sources["node"] == (Status.ERROR, "node 1: broken")
 
 
 def test_pending_key_from_an_earlier_release_applies_to_all_files_of_its_node() -> None:
     nodes = {"1": TrackedNode(check=KeyCheck(frozenset({("debug",)})))}
-    sources = decide_status(Evidence(build_synced_matrix(), SOURCES, tracked_nodes=nodes), NOW).sources
+    sources = decide_status(EnvironmentFacts(build_synced_matrix(), SOURCES, tracked_nodes=nodes), NOW).sources
     assert [status for status, _ in sources.values()] == [Status.BUILD, Status.BUILD, None]

@@ -16,7 +16,7 @@ from configdb_sync.core.overrides.tracking.states import DeploymentState, KeySta
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.operations.status import overview, queries
-from configdb_sync.operations.status.decision import Decision
+from configdb_sync.operations.status.decision import StatusDecision
 from configdb_sync.operations.status.file_states import (
     FileStates,
     OverrideProgress,
@@ -286,7 +286,7 @@ def _find_overridden_ids(
     return {node_id for node_id, levels in levels_by_node.items() if levels and levels[-1:] in overridden_levels}
 
 
-def _list_file_statuses(decision: Decision, matrix: SyncMatrix, row: NodeRow) -> FileStatuses:
+def _list_file_statuses(decision: StatusDecision, matrix: SyncMatrix, row: NodeRow) -> FileStatuses:
     files = zip(matrix.data_sources, row.states, strict=True)
     return tuple(format_status(decision.get_file_status(row.node, *file)[0]) for file in files)
 
