@@ -180,14 +180,6 @@ class ComponentResponse(Struct):
     resource_definitions: list[DefinitionResponse]
 
 
-class EnvironmentResponse(Struct):
-    """An environment, with its component IDs and its level names in merge order."""
-
-    id: int
-    components: list[int]
-    hierarchy_levels: list[str]
-
-
 class LevelResponse(Struct):
     """A hierarchy level, such as ``nodes``, and its values, such as node IDs. Values without documents are omitted."""
 
@@ -207,14 +199,6 @@ class VersionResponse(Struct):
     comment: str | None
     time: str
     digest: str
-
-
-class ETagsResponse(Struct):
-    """The ETags of one data source at one level."""
-
-    values: str
-    overrides: str
-    effective: str
 
 
 class DefinitionSummary(Struct):

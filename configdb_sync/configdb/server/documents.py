@@ -14,8 +14,9 @@ from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.configdb.client import level_merge
+from configdb_sync.configdb.client.model import Etags
 from configdb_sync.configdb.server import schema
-from configdb_sync.configdb.server.api_types import ETagsResponse, VersionResponse
+from configdb_sync.configdb.server.api_types import VersionResponse
 from configdb_sync.configdb.server.contents import DocumentContent, build_content
 from configdb_sync.configdb.server.document_paths import (
     ROOT,
@@ -305,7 +306,7 @@ def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: Se
 def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath = ()) -> ApiResponse:
     """Return the ETags of all data sources at one level, by definition ID, without loading the documents."""
 
-    def compute_etags(connection: Connection) -> dict[str, ETagsResponse]:
+    def compute_etags(connection: Connection) -> dict[str, Etags]:
         check_levels(connection, environment_id, levels)
         chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
         documents_to_merge = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
@@ -317,7 +318,7 @@ def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath 
         )
         key_digests = read_key_digests(connection, version_ids)
         return {
-            str(definition_id): ETagsResponse(
+            str(definition_id): Etags(
                 values=chain[-1].values.digest,
                 overrides=chain[-1].overrides.digest,
                 effective=merge_digests(documents_to_merge[definition_id], key_digests),

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
+
 from msgspec import UNSET
 from sqlalchemy import Connection, Executable, delete, func, insert, select, update
 
+from configdb_sync.configdb.client.model import EnvironmentBody
 from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.api_types import (
     ComponentList,
     EnvironmentCreate,
-    EnvironmentResponse,
     EnvironmentUpdate,
     LevelResponse,
     LevelUpdate,
@@ -46,7 +48,7 @@ def create_environment(request: ConfigDBRequest) -> ApiResponse:
     with request.prefer_not_found(lambda connection: _resolve_components(connection, components)):
         body = convert_body(json_body, EnvironmentCreate)
 
-    def create(connection: Connection) -> EnvironmentResponse:
+    def create(connection: Connection) -> EnvironmentBody:
         component_ids = _resolve_components(connection, components)
         environment_id = _get_next_environment_id(connection) if body.id is None else int(body.id)
         if _fetch_environments(connection, environment_id):
@@ -133,7 +135,7 @@ def update_level(request: ConfigDBRequest, environment_id: int, level: int | str
     return no_content_response()
 
 
-def get_environment(connection: Connection, environment_id: int) -> EnvironmentResponse:
+def get_environment(connection: Connection, environment_id: int) -> EnvironmentBody:
     """Return an environment, or raise ``MissingObjectError``."""
     environments = _fetch_environments(connection, environment_id) if is_valid_id(environment_id) else []
     if not environments:
@@ -153,16 +155,15 @@ def _build_environment_queries(environment_id: int | None) -> tuple[Executable, 
     return id_query, link_query, level_query
 
 
-def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentResponse]:
+def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentBody]:
     id_query, link_query, level_query = _build_environment_queries(environment_id)
-    environments_by_id = {row.id: EnvironmentResponse(row.id, [], []) for row in connection.execute(id_query)}
+    environment_ids = connection.scalars(id_query).all()
+    component_ids, level_names = defaultdict(list), defaultdict(list)
     for link in connection.execute(link_query):
-        if link.environment_id in environments_by_id:
-            environments_by_id[link.environment_id].components.append(link.component_id)
+        component_ids[link.environment_id].append(link.component_id)
     for level in connection.execute(level_query):
-        if level.environment_id in environments_by_id:
-            environments_by_id[level.environment_id].hierarchy_levels.append(level.name)
-    return list(environments_by_id.values())
+        level_names[level.environment_id].append(level.name)
+    return [EnvironmentBody(key, tuple(component_ids[key]), tuple(level_names[key])) for key in environment_ids]
 
 
 def _get_next_environment_id(connection: Connection) -> int:
@@ -172,7 +173,7 @@ def _get_next_environment_id(connection: Connection) -> int:
     return 1 if highest_id is None else highest_id + 1
 
 
-def _replace_levels(connection: Connection, environment: EnvironmentResponse, level_names: list[str]) -> None:
+def _replace_levels(connection: Connection, environment: EnvironmentBody, level_names: list[str]) -> None:
     """Set an environment's levels and their order. The documents of removed levels are deleted."""
     removed_names = set(environment.hierarchy_levels) - set(level_names)
     in_environment = _LEVELS.c.environment_id == environment.id
