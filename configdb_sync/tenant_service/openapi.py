@@ -133,7 +133,7 @@ def _build_operation(route: Route, schemas: _Schemas, *, public: bool) -> JsonOb
         responses[status] = _build_response(status, {"application/json": {"schema": schemas.get(ErrorBody)}})
     summary = (inspect.getdoc(route.handler) or "").partition("\n")[0]
     operation: JsonObject = {
-        "summary": re.sub(r" \([A-Z]\d[^)]*\)", "", summary),  # Requirement IDs mean nothing to clients.
+        "summary": summary,
         "parameters": list(_build_parameters(route, schemas)),
         "responses": {str(status): responses[status] for status in sorted(responses)},
     }
