@@ -18,7 +18,7 @@ from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import publish_all_statuses
-from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
+from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary, build_transfer
 from configdb_sync.tenants.outbox_worker import (
     Outbox,
     check_clock_before_purge,
@@ -44,7 +44,6 @@ from configdb_sync.tenants.results import (
     build_tenant_data_source,
     build_tenant_environment,
     build_tenant_info,
-    build_transfer,
 )
 from configdb_sync.tenants.rows import (
     ChangeInfo,
@@ -257,8 +256,7 @@ class Tenants:
         if tenant_id is not None:
             validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
-            entries = registry.list_audit_entries(tenant_id, None, min(limit, _NO_LIMIT)).items
-        return [TenantAuditEntry(**{**vars(entry), "time": from_microseconds(entry.time)}) for entry in entries]
+            return list(registry.list_audit_entries(tenant_id, None, min(limit, _NO_LIMIT)).items)
 
     def get_token(self, tenant_id: str) -> str:
         """Return a tenant's token for the public endpoint of the tenant service.

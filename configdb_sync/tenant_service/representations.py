@@ -15,7 +15,7 @@ from configdb_sync.tenants import lifecycle
 from configdb_sync.tenants.moves import MovePreview, MoveSummary
 from configdb_sync.tenants.parameters import TenantId
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import AuditEntry, Page
+from configdb_sync.tenants.queries import Page
 from configdb_sync.tenants.representations import (
     Body,
     Count,
@@ -26,7 +26,9 @@ from configdb_sync.tenants.representations import (
     build_common_fields,
     build_data_source_view,
     format_microseconds,
+    format_timestamp,
 )
+from configdb_sync.tenants.results import TenantAuditEntry
 from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, EnvironmentHolding, Resource, Tenant
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import API_ROOT, build_next_url, build_url
@@ -303,10 +305,12 @@ def build_tenant_page(page: Page[Tenant], limit: int, *, recoverable: bool) -> T
     )
 
 
-def build_audit_page(tenant_id: str | None, page: Page[AuditEntry], limit: int) -> AuditPage:
+def build_audit_page(tenant_id: str | None, page: Page[TenantAuditEntry], limit: int) -> AuditPage:
     """Return a page of a tenant's audit trail, or of the entire audit trail if ``tenant_id`` is None."""
     url = "/audit" if tenant_id is None else f"{build_url(ResourcePath(tenant_id))}/audit"
-    entries = [AuditItem(**{**vars(entry), "time": format_microseconds(entry.time)}) for entry in page.items]
+    entries = [
+        AuditItem(**msgspec.structs.asdict(entry) | {"time": format_timestamp(entry.time)}) for entry in page.items
+    ]
     return AuditPage(entries=entries, entries_next=build_next_url(url, page.marker, limit=limit))
 
 

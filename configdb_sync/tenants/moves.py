@@ -7,7 +7,7 @@ that the tenant API can redirect the old URLs.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 import sqlalchemy as sa
@@ -17,6 +17,7 @@ from configdb_sync.infrastructure.store.tenant_schema import FORMER_HOLDERS, FOR
 from configdb_sync.tenants import queries
 from configdb_sync.tenants.errors import InvalidMoveError, ResourceBusyError, ResourceMovedError
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.results import OutboxResult, TenantTransfer
 from configdb_sync.tenants.rows import (
     EnvironmentHolding,
     RegistryTransaction,
@@ -387,3 +388,20 @@ def _record_former_holder(
             },
         )
     )
+
+
+def build_transfer(moved_items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
+    """Return the result of a move, with its items grouped by environment."""
+    names_by_environment: dict[int, list[str]] = {}
+    home_environments, busy_environments = set(), set()
+    for item in moved_items:
+        environment_id = item.path.environment
+        assert environment_id is not None
+        names = names_by_environment.setdefault(environment_id, [])
+        if item.path.data_source is not None:
+            names.append(item.path.data_source)
+        if item.home:
+            home_environments.add(environment_id)
+        if item.is_busy:
+            busy_environments.add(environment_id)
+    return TenantTransfer(names_by_environment, configdb_changes, sorted(home_environments), sorted(busy_environments))

@@ -19,7 +19,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from configdb_sync.basics.common import failpoints
-from configdb_sync.basics.common.clock import Clock, from_microseconds, generate_message_id
+from configdb_sync.basics.common.clock import Clock, from_microseconds, generate_message_id, to_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
@@ -245,9 +245,8 @@ def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
     """
     now = read_microseconds(clock)
     tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired_tenants(now).items() if retention)
-    last_change_time = max(
-        (entry.time for entry in registry.list_audit_entries(tenant_id=None, marker=None, limit=1).items), default=now
-    )
+    newest_entries = registry.list_audit_entries(tenant_id=None, marker=None, limit=1).items
+    last_change_time = to_microseconds(newest_entries[0].time) if newest_entries else now
     if tenant_ids and now - last_change_time >= MICROSECONDS_PER_DAY:
         raise SettingsError(
             f"purging {', '.join(map(repr, tenant_ids))} cannot be undone, so check the clock first: it shows"

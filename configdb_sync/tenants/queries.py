@@ -15,6 +15,7 @@ from typing import Any, Generic, TypeVar
 import sqlalchemy as sa
 from sqlalchemy import Connection, Row, Select
 
+from configdb_sync.basics.common.clock import from_microseconds, to_microseconds
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.infrastructure.store.tenant_schema import (
@@ -28,6 +29,7 @@ from configdb_sync.infrastructure.store.tenant_schema import (
 )
 from configdb_sync.tenants.errors import ResourceMovedError, ResourceNotFoundError
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.results import TenantAuditEntry
 from configdb_sync.tenants.rows import (
     IS_LIVE,
     EnvironmentHolding,
@@ -51,21 +53,6 @@ class Page(Generic[T]):
 
     items: Sequence[T]
     marker: str | None = None
-
-
-@dataclass(frozen=True)
-class AuditEntry:
-    """One entry of the audit trail."""
-
-    number: int
-    time: int
-    tenant: str
-    path: str
-    action: str
-    actor: str
-    origin: str
-    request_id: str
-    details: dict[str, Any]
 
 
 def build_page(items: Sequence[T], limit: int, get_marker: Callable[[T], str]) -> Page[T]:
@@ -176,7 +163,7 @@ def list_tenant_resources(
 
 def list_audit_entries(
     connection: Connection, tenant_id: str | None, marker: int | None, limit: int, *, include_purged: bool = True
-) -> Page[AuditEntry]:
+) -> Page[TenantAuditEntry]:
     """List the audit entries for one tenant, or for all tenants if ``tenant_id`` is None, newest first.
 
     A tenant ID can be reused after a purge. If ``include_purged`` is false, the entries of earlier tenants with the
@@ -195,26 +182,26 @@ def list_audit_entries(
 def find_purge_time(connection: Connection, tenant_id: str) -> int | None:
     """Return the time when this tenant ID was last purged (microseconds since 1970), or None if it never was."""
     purge = _find_last_purge(connection, tenant_id)
-    return None if purge is None else purge.time
+    return None if purge is None else to_microseconds(purge.time)
 
 
-def _find_last_purge(connection: Connection, tenant_id: str) -> AuditEntry | None:
+def _find_last_purge(connection: Connection, tenant_id: str) -> TenantAuditEntry | None:
     statement = sa.select(AUDIT).where(AUDIT.c.tenant == tenant_id, AUDIT.c.action == "purge")
     row = connection.execute(statement.order_by(AUDIT.c.number.desc()).limit(1)).first()
     return None if row is None else _parse_audit_entry(row)
 
 
-def _parse_audit_entry(row: Row[Any]) -> AuditEntry:
-    return AuditEntry(
-        row.number,
-        row.time,
-        row.tenant,
-        row.path,
-        row.action,
-        row.actor,
-        row.origin,
-        row.request,
-        json.loads(row.details),
+def _parse_audit_entry(row: Row[Any]) -> TenantAuditEntry:
+    return TenantAuditEntry(
+        number=row.number,
+        time=from_microseconds(row.time),
+        tenant=row.tenant,
+        path=row.path,
+        action=row.action,
+        actor=row.actor,
+        origin=row.origin,
+        request_id=row.request,
+        details=json.loads(row.details),
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Annotated, Any
 
 import msgspec
@@ -48,12 +49,17 @@ class DataSourceView(ResourceBody, kw_only=True):
     name: str
 
 
-def format_microseconds(microseconds: int) -> str:
-    """Format microseconds since 1970 as an ISO 8601 time in UTC.
+def format_timestamp(time: datetime) -> str:
+    """Format a time in UTC as ISO 8601.
 
     The result always has six decimal places, so that the strings sort chronologically.
     """
-    return from_microseconds(microseconds).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def format_microseconds(microseconds: int) -> str:
+    """Format microseconds since 1970 as ``format_timestamp`` does."""
+    return format_timestamp(from_microseconds(microseconds))
 
 
 def build_common_fields(path: ResourcePath, row: StatusRow) -> dict[str, Any]:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from datetime import datetime
 from typing import Any
 
 import msgspec
 
 from configdb_sync.basics.common.clock import from_microseconds
-from configdb_sync.tenants.moves import MoveItem
 from configdb_sync.tenants.rows import EnvironmentHolding, Resource, StatusRow, Tenant
 from configdb_sync.tenants.status import StatusName, format_status
 
@@ -165,20 +163,3 @@ def build_tenant_environment(holding: EnvironmentHolding) -> TenantEnvironment:
 def build_tenant_data_source(resource: Resource) -> TenantDataSource:
     """Return the public description of a data source."""
     return TenantDataSource(**_build_status_fields(resource), environment=resource.environment, name=resource.name)
-
-
-def build_transfer(moved_items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
-    """Return the result of a move, with its items grouped by environment."""
-    names_by_environment: dict[int, list[str]] = {}
-    home_environments, busy_environments = set(), set()
-    for item in moved_items:
-        environment_id = item.path.environment
-        assert environment_id is not None
-        names = names_by_environment.setdefault(environment_id, [])
-        if item.path.data_source is not None:
-            names.append(item.path.data_source)
-        if item.home:
-            home_environments.add(environment_id)
-        if item.is_busy:
-            busy_environments.add(environment_id)
-    return TenantTransfer(names_by_environment, configdb_changes, sorted(home_environments), sorted(busy_environments))
