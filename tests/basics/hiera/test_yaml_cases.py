@@ -29,24 +29,24 @@ def round_trips_through_ruby(ruby: RubyOracle, values: dict[str, Any]) -> bool:
     return bool(ruby.read_one(render_new_file(values)) == encode_ruby_value(values))
 
 
-def test_y01_all_digit_mac_address_is_a_string(ruby: RubyOracle) -> None:
+def test_all_digit_mac_address_is_a_string(ruby: RubyOracle) -> None:
     values = read_values("mac: 52:54:00:12:34:56\n")
     assert values == {"mac": "52:54:00:12:34:56"}
     assert round_trips_through_ruby(ruby, values)
 
 
-def test_y02_base_60_numbers_match_psych() -> None:
+def test_base_60_numbers_match_psych() -> None:
     text = "a: 1:30\nb: 49100:22\nc: 1:30.5\nd: 10:10:10:10:10:10:10:10\n"
     assert is_json_equal(read_values(text), {"a": 5400, "b": 176761320, "c": 5430.0, "d": "10:10:10:10:10:10:10:10"})
 
 
-def test_y03_digits_with_commas_are_an_integer_unless_quoted(ruby: RubyOracle) -> None:
+def test_digits_with_commas_are_an_integer_unless_quoted(ruby: RubyOracle) -> None:
     assert is_json_equal(read_values("ports: 6800,8080\n"), {"ports": 68008080})
     assert render_new_file({"a": "1,000"}) == b'---\na: "1,000"\n'
     assert round_trips_through_ruby(ruby, {"a": "1,000"})
 
 
-def test_y04_symbols_and_colon_strings_keep_their_types(ruby: RubyOracle) -> None:
+def test_symbols_and_colon_strings_keep_their_types(ruby: RubyOracle) -> None:
     raw = b":merge_behavior: :deeper\n:hierarchy:\n  - :a\nplain: x\n"
     document = HieraReader().read(raw)
     assert document.values == {":merge_behavior": ":deeper", ":hierarchy": [":a"], "plain": "x"}
@@ -63,7 +63,7 @@ def test_y04_symbols_and_colon_strings_keep_their_types(ruby: RubyOracle) -> Non
     ]
 
 
-def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
+def test_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
     document = HieraReader().read(b"a: !ruby/sym b\nb: !ruby/symbol 'c d'\n")
     assert document.values == {"a": ":b", "b": ":c d"}
     for tag, value in (
@@ -79,7 +79,7 @@ def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
         assert tag not in str(error)
 
 
-def test_y05_core_tags_match_psych(ruby: RubyOracle) -> None:
+def test_core_tags_match_psych(ruby: RubyOracle) -> None:
     text = (
         b"a: !!str 1\nb: !!int '5'\nc: !!float 1\nd: ! \"12\"\ne: !!bool 'yes'\nf: !!null x\ng: !!map {a: !!seq [1]}\n"
     )
@@ -89,19 +89,19 @@ def test_y05_core_tags_match_psych(ruby: RubyOracle) -> None:
     assert ruby.read_one(text) == encode_ruby_value(expected)
 
 
-def test_y06_a_bare_equals_sign_is_a_string(ruby: RubyOracle) -> None:
+def test_a_bare_equals_sign_is_a_string(ruby: RubyOracle) -> None:
     assert read_values("op: =\n=: 1\n") == {"op": "=", "=": 1}
     assert round_trips_through_ruby(ruby, {"op": "=", "=": 1})
 
 
-def test_y07_types_follow_psych_and_a_rewrite_keeps_the_text_of_other_keys() -> None:
+def test_types_follow_psych_and_a_rewrite_keeps_the_text_of_other_keys() -> None:
     raw = b"mode: 0644\nid: 0899\nstrategy: off\nn: y\nk: 1\n"
     document = HieraReader().read(raw)
     assert is_json_equal(dict(document.values), {"mode": 420, "id": "0899", "strategy": False, "n": "y", "k": 1})
     assert rewrite_document(document, {**document.values, "k": 2}).raw == raw.replace(b"k: 1", b"k: 2")
 
 
-def test_y09_duplicate_key_is_reported_with_both_lines(ruby: RubyOracle) -> None:
+def test_duplicate_key_is_reported_with_both_lines(ruby: RubyOracle) -> None:
     text = "a: 1\n" + "".join(f"k{number}: x\n" for number in range(299)) + "a: 2\n"
     document = HieraReader().read(text.encode())
     assert document.values["a"] == 2
@@ -111,14 +111,14 @@ def test_y09_duplicate_key_is_reported_with_both_lines(ruby: RubyOracle) -> None
     assert next(iter(document.values)) == "a"
 
 
-def test_y09_nested_duplicates_are_reported_but_merged_keys_are_not() -> None:
+def test_nested_duplicates_are_reported_but_merged_keys_are_not() -> None:
     text = "b: &b {x: 1}\nc:\n  d: 1\n  e:\n    - f: 1\n      f: 2\n  d: 3\ng:\n  <<: *b\n  x: 2\n"
     first_warning, second_warning = HieraReader().read(text.encode()).warnings
     assert "key c.e.0.f on lines 5 and 6" in first_warning
     assert "key c.d on lines 3 and 7" in second_warning
 
 
-def test_y12_unusual_strings_round_trip(ruby: RubyOracle) -> None:
+def test_unusual_strings_round_trip(ruby: RubyOracle) -> None:
     strings = [
         "0,",
         ":1",
@@ -136,7 +136,7 @@ def test_y12_unusual_strings_round_trip(ruby: RubyOracle) -> None:
     assert round_trips_through_ruby(ruby, {"list": strings, **{text: text for text in strings}})
 
 
-def test_y14_keys_that_collide_in_json_are_rejected() -> None:
+def test_keys_that_collide_in_json_are_rejected() -> None:
     error = read_expecting_error('a: 1\nvlans: {1: a, "1": b}\n')
     assert error.line == 2
     assert "line 2" in error.message
@@ -151,7 +151,7 @@ def test_y14_keys_that_collide_in_json_are_rejected() -> None:
 @pytest.mark.parametrize(
     "text", ["1: a\n<<: {'1': b}\n", "a: {1: a, <<: {'1': b}}\n", "a: &x {1: a, <<: {'1': b}}\nb: *x\n"]
 )
-def test_y14_a_collision_through_a_merge_gets_the_same_explanation(text: str) -> None:
+def test_a_collision_through_a_merge_gets_the_same_explanation(text: str) -> None:
     assert (
         "with a different type (such as 1 and '1'), and JSON cannot distinguish them"
         in read_expecting_error(text).message
@@ -159,13 +159,13 @@ def test_y14_a_collision_through_a_merge_gets_the_same_explanation(text: str) ->
 
 
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])
-def test_y14_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
+def test_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
     error = read_expecting_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
     assert error.line == 4
     assert error.column == (5 if key.startswith("?") else 3)
 
 
-def test_y14_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
+def test_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
     raw = b"vlans: {1: a, 2: {x: 1}}\nmixed: {1: a, b: c}\n5: top\n"
     document = HieraReader().read(raw)
     assert document.values == {"vlans": {"1": "a", "2": {"x": 1}}, "mixed": {"1": "a", "b": "c"}, "5": "top"}
@@ -180,7 +180,7 @@ def test_y14_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
 @pytest.mark.parametrize(
     "text", ["", "# x", "# x\n", "\n\n", "---", "--- ", "---\n# x\n", "---\n...\n", "\ufeff", "\ufeff# x\n"]
 )
-def test_y17_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
+def test_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
     document = HieraReader().read(text.encode())
     assert (document.values, document.to_json_bytes(), document.warnings) == ({}, b"{}", ())
     rewrite = rewrite_document(document, {"b": 1})
@@ -190,7 +190,7 @@ def test_y17_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
 
 
 @pytest.mark.parametrize(("rest", "line"), [("--- # x\n\n...\n", None), ("---\n# x\nb: 2\n", 4), ("--- {b: 2}", 2)])
-def test_y17_later_documents_are_ignored_and_kept(rest: str, line: int | None) -> None:
+def test_later_documents_are_ignored_and_kept(rest: str, line: int | None) -> None:
     document = HieraReader().read(f"a: 1\n{rest}".encode())
     assert document.values == {"a": 1}
     assert [f"line {line} " in warning for warning in document.warnings] == ([True] if line else [])
@@ -206,7 +206,7 @@ def test_binary_scalar_must_be_text() -> None:
 @pytest.mark.parametrize(
     ("text", "kind"), [("- a\n", "a list"), ("a\n", "a single value"), ("--- ~\n", "a single value"), ("12", "single")]
 )
-def test_u19_non_mapping_document_is_rejected(text: str, kind: str) -> None:
+def test_non_mapping_document_is_rejected(text: str, kind: str) -> None:
     assert kind in read_expecting_error("# c\n" + text).message
     assert read_expecting_error("# c\n" + text).line == 2
 
@@ -218,14 +218,14 @@ def test_symlink_copied_as_text_gets_a_hint(path: str) -> None:
     assert "symbolic link" not in str(read_expecting_error(path + "\n"))
 
 
-def test_y18_nan_and_infinity_are_rejected() -> None:
+def test_nan_and_infinity_are_rejected() -> None:
     error = read_expecting_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
     assert error.line == 4
     assert error.column == 14
     assert read_expecting_error("a: -.inf\n").line == 1
 
 
-def test_y19_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -> None:
+def test_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -> None:
     assert read_values("a:\t1\n") == {"a": 1}
     crlf = b"a: 1\r\nb:\r\n  c: x\r\n"
     document = HieraReader().read(crlf)
@@ -240,7 +240,7 @@ def test_y19_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -
     assert read_expecting_error("a: 1\n".encode("utf-16")).line == 1
 
 
-def test_y20_errors_do_not_reveal_values() -> None:
+def test_errors_do_not_reveal_values() -> None:
     secret = "CANARY-7f3"
     for text in (
         f"password: !foo {secret}\n",
@@ -259,7 +259,7 @@ def test_y20_errors_do_not_reveal_values() -> None:
         assert secret not in f"{error!s} {error!r} {error.__cause__} {error.__context__}", text
 
 
-def test_t06_nul_is_rejected() -> None:
+def test_nul_is_rejected() -> None:
     error = read_expecting_error('a: 1\nb:\n  - "x\\0y"\n')
     assert error.line == 3
     assert "NUL" in error.message
