@@ -11,9 +11,9 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, Never
+from typing import TYPE_CHECKING, Literal
 
-from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, reject_removed_arguments
+from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key
 from configdb_sync.api.wiring.queries import look_up_key, open_stored_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tenant_setting import reject_other_tenant
@@ -252,7 +252,6 @@ class Environment:
         batch: int | str = DEFAULT_BATCH_SIZE,
         together: Names | None = None,
         noop: bool = False,
-        **removed: Never,
     ) -> RolloutPlan:
         """Return the plan that ``deploy`` would follow, without changing anything.
 
@@ -273,13 +272,11 @@ class Environment:
             noop: Run Puppet in noop mode, so that nothing is changed or deployed.
 
         Raises:
-            SettingsError: An argument is invalid. The ``quick`` and ``task`` arguments are no longer supported and also
-                cause this error.
+            SettingsError: An argument is invalid.
             ConfigDBSyncError: A request to ConfigDB or Nailgun failed.
         """
         from configdb_sync.api.wiring import rollout
 
-        reject_removed_arguments(removed)
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
         self.check_tenant()
@@ -304,7 +301,6 @@ class Environment:
         confirm: Callable[[RolloutPlan], bool] = lambda _: True,
         listener: RolloutListener | None = None,
         interruption: Interruption | None = None,
-        **removed: Never,
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches.
 
@@ -347,7 +343,6 @@ class Environment:
         from configdb_sync.core.deploy.execute.rollout import RolloutListener
         from configdb_sync.core.deploy.interruption import Interruption
 
-        reject_removed_arguments(removed)
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         self.check_tenant()
         return rollout.deploy(

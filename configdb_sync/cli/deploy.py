@@ -15,7 +15,7 @@ from typing import Self
 import click
 from msgspec import Struct
 
-from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, REMOVED_DEPLOY_ARGUMENTS
+from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
@@ -368,11 +368,7 @@ class _SignalHandler:
             os.write(2, f"\nStopping. The current batch will be finished or rolled back first.{advice}\n".encode())
 
 
-@command(
-    "deploy",
-    example="configdb-sync deploy --node 3",
-    removed_flags={f"--{name}": reason for name, reason in REMOVED_DEPLOY_ARGUMENTS.items()},
-)
+@command("deploy", example="configdb-sync deploy --node 3")
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
 @click.option("--redeploy", is_flag=True, help="Run all tasks even if only service options changed.")

@@ -58,8 +58,8 @@ def is_shared_option(parameter: click.Parameter) -> TypeGuard[GroupedOption]:
 
 
 def list_options(command: click.Command) -> list[click.Option]:
-    """Return a command's options, except for the hidden ones that it accepts only for compatibility."""
-    return [option for option in command.params if isinstance(option, click.Option) and not option.hidden]
+    """Return a command's options, without its arguments."""
+    return [option for option in command.params if isinstance(option, click.Option)]
 
 
 def collect_shared_options(root: click.Group) -> dict[str, dict[str, click.Option]]:
@@ -220,41 +220,13 @@ def _get_flags_by_parameter_name(command: click.Command) -> dict[str | None, str
 class DocumentedCommand(click.Command):
     """A command whose help starts with examples and omits the shared options.
 
-    Args:
-        example: Example command lines, one per line.
-        renamed_flags: Maps each deprecated flag to its new name. Deprecated flags still work, but are hidden from help
-            and tab completion.
-        removed_flags: Maps each removed flag to a message that explains what to use instead.
+    ``example`` contains the example command lines, one per line.
     """
 
-    def __init__(
-        self,
-        *args: Any,
-        example: str,
-        renamed_flags: Mapping[str, str] | None = None,
-        removed_flags: Mapping[str, str] | None = None,
-        **kwargs: Any,
-    ) -> None:
+    def __init__(self, *args: Any, example: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.params += _create_verbosity_options()
         self.example = example
-        self.removed_flags = removed_flags or {}
-        self.renamed_flags = renamed_flags or {}
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse a command line, and warn about its deprecated flags."""
-        option_count = args.index("--") if "--" in args else len(args)
-        options, operands = args[:option_count], args[option_count:]
-        try:
-            remaining = super().parse_args(ctx, [self.renamed_flags.get(word, word) for word in options] + operands)
-        except click.NoSuchOption as error:
-            if reason := self.removed_flags.get(error.option_name):
-                raise click.UsageError(f"{error.option_name} was removed; {reason}", ctx) from None
-            raise
-        for old_flag, new_flag in self.renamed_flags.items():
-            if old_flag in options and not (ctx.resilient_parsing or is_quiet()):
-                click.echo(f"Warning: {old_flag} is deprecated for this command; use {new_flag}", err=True)
-        return remaining
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run the command, replacing Python parameter names in its error messages with command-line options."""
@@ -269,7 +241,7 @@ class DocumentedCommand(click.Command):
         self.format_usage(ctx, formatter)
         formatter.write(f"\nExamples:\n{textwrap.indent(self.example, '  ')}\n")
         self.format_help_text(ctx, formatter)
-        all_options = [parameter for parameter in self.params if isinstance(parameter, click.Option)]
+        all_options = list_options(self)
         for heading in _OWN_HEADINGS:
             options = (option for option in all_options if getattr(option, "heading", _DEFAULT_HEADING) == heading)
             _write_options(ctx, formatter, heading, options)

@@ -33,7 +33,6 @@ from configdb_sync.cli.options import (
     check_bare_key,
     data_source_option,
     env_option,
-    ignored_options,
     level_option,
     reason_option,
     with_session,
@@ -149,7 +148,6 @@ def show_entry(env_history: History, document: DocumentHistory | None, *, entry_
 
 @history.command("undo", example="configdb-sync history undo last --sync")
 @with_sync(*WRITE_SETTINGS, min_id=0)
-@ignored_options("manifests")
 @reason_option
 @click.argument("entry_id", metavar="ID")
 def undo(env: Environment, *, entry_id: str, reason: str | None, dry_run: bool, sync: bool) -> ExitCode:

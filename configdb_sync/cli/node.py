@@ -23,7 +23,6 @@ from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
     SYNC_SETTINGS,
-    ignored_options,
     reason_option,
     selection_options,
     show_secrets_option,
@@ -203,7 +202,6 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
 
 @node.command("restore", example="configdb-sync node restore 2")
 @with_environment(*SYNC_SETTINGS, source=True)
-@ignored_options("failure_policy", "page_url", "manifests")
 @_names_argument
 @selection_options
 @dry_run_option
@@ -232,7 +230,6 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
 
 @node.command("replace", example="configdb-sync node replace 2 7")
 @with_sync(*WRITE_SETTINGS)
-@ignored_options("manifests")
 @click.argument("old")
 @click.argument("new")
 @click.option("--new-node", is_flag=True, help="Allow NEW to be the ID of a node that has not been synced yet.")
@@ -254,7 +251,7 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
     return show_errors_or_next_step(replacement.result, dry_run=dry_run)
 
 
-@node.command("forget", example="configdb-sync node forget 2 --delete", renamed_flags={"--remove": "--delete"})
+@node.command("forget", example="configdb-sync node forget 2 --delete")
 @with_environment(*_CHANGE_SETTINGS, *NAILGUN_SETTINGS)
 @target_option(
     "--from",

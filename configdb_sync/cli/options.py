@@ -20,7 +20,7 @@ from configdb_sync.basics.common.private_files import read_text_file
 from configdb_sync.basics.common.times import DURATION_EXAMPLES, match_duration
 from configdb_sync.basics.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
 from configdb_sync.basics.settings.parsers import format_setting
-from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, is_quiet, set_hint_environment
+from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, set_hint_environment
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.errors import SettingsError
 
@@ -144,27 +144,6 @@ PLAN_SETTINGS = (
     *BUS_SETTINGS,
 )
 SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "keep_runs")
-
-
-def ignored_options(*setting_names: str) -> Callable[[F], F]:
-    """Accept the options of settings that a command does not use, so that existing scripts keep working.
-
-    The options are hidden from the help, tab completion and suggested commands. Passing one prints a warning.
-    """
-
-    def warn(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> None:
-        if values and not (context.resilient_parsing or is_quiet()):
-            click.echo(f"Warning: {option.opts[0]} has no effect on this command; omit it", err=True)
-
-    def decorate(function: F) -> F:
-        for name in setting_names:
-            setting = SETTING_OPTIONS[name]
-            function = click.option(
-                setting.flag, metavar=setting.metavar, multiple=True, hidden=True, expose_value=False, callback=warn
-            )(function)
-        return function
-
-    return decorate
 
 
 def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:

@@ -23,7 +23,6 @@ from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     NAILGUN_SETTINGS,
     check_bare_key,
-    ignored_options,
     read_secret,
     reason_option,
     selection_options,
@@ -267,7 +266,6 @@ def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync
 
 @override.command("list", example="configdb-sync override list --node 2")
 @with_environment(*READ_SETTINGS, *NAILGUN_SETTINGS, min_id=0)
-@ignored_options("manifests")
 @selection_options
 @click.option(
     "--expiring",

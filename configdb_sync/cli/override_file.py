@@ -132,7 +132,6 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
     "apply",
     cls=DocumentedCommand,
     example="configdb-sync override apply cloud.yaml --prune --dry-run",
-    renamed_flags={"--quick": "--syntax-only"},
 )
 @_with_overrides_file
 @with_sync(*RULE_SETTINGS)

@@ -22,7 +22,6 @@ from configdb_sync.cli.options import (
     PLAN_SETTINGS,
     SYNC_SETTINGS,
     file_option,
-    ignored_options,
     selection_options,
     with_environment,
     with_session,
@@ -122,7 +121,6 @@ def plan(
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")
 @_stage_option
 @with_environment(*SYNC_SETTINGS, "failure_policy", "page_url", source=True, needs_state=False)
-@ignored_options("manifests")
 @selection_options
 @_accept_options
 @output_option(ReportOutput, formats=_FORMATS)

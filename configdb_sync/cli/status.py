@@ -22,7 +22,6 @@ from configdb_sync.cli.options import (
     NAILGUN_SETTINGS,
     env_option,
     file_option,
-    ignored_options,
     with_session,
 )
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
@@ -91,7 +90,6 @@ _ENVIRONMENTS = Table(
 
 @command("status", example="configdb-sync status --env 1 --html status.html")
 @with_session(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, "levels")
-@ignored_options("manifests")
 @env_option("Show only this environment.  [default: the env setting, or all environments]", required=False)
 @file_option(
     "--html", "html_file", text="Also write an HTML status page with nodes, runs and documents to FILE (mode 0600)."

@@ -29,7 +29,6 @@ from configdb_sync.cli.options import (
     SYNC_SETTINGS,
     env_option,
     file_option,
-    ignored_options,
     target_option,
     with_session,
 )
@@ -50,15 +49,6 @@ from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport
 from configdb_sync.operations.watch.round import WatchLimits
 
 
-class FindingRow(StoredFinding, frozen=True, kw_only=True):
-    """An open finding. The node, data source, level and key are empty where they do not apply.
-
-    ``first_seen`` is the deprecated name of ``first_seen_at``.
-    """
-
-    first_seen: datetime
-
-
 class AppliedSync(msgspec.Struct):
     """A sync that was started by ``watch --apply``.
 
@@ -77,7 +67,8 @@ class WatchedEnvironment(msgspec.Struct):
     """The latest check of an environment.
 
     The ``nodes`` and ``overrides`` counts come from a sync plan. If the latest check did not compute a plan, the counts
-    are carried over from an earlier check.
+    are carried over from an earlier check. A finding's node, data source, level and key are empty where they do not
+    apply.
     """
 
     environment: int
@@ -90,7 +81,7 @@ class WatchedEnvironment(msgspec.Struct):
     overrides: int | None
     expiring: int | None
     sync: AppliedSync | None
-    findings: list[FindingRow]
+    findings: list[StoredFinding]
 
 
 class WatchOutput(msgspec.Struct):
@@ -101,7 +92,7 @@ class WatchOutput(msgspec.Struct):
 
 _FINDINGS = Table(
     "environments",
-    FindingRow,
+    StoredFinding,
     ("environment", "kind", "node", "data_source", "text"),
     truncate=("text",),
     headings={"environment": "env", "data_source": "source"},
@@ -110,7 +101,6 @@ _FINDINGS = Table(
 
 @command("watch", example="configdb-sync watch --env 1 --from mcollective")
 @with_session(*SYNC_SETTINGS, "page_url", needs_state=False)
-@ignored_options("manifests")
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
     "An environment to check; may be repeated.  [default: the env setting, the environment in --from DIR, or all"
@@ -242,13 +232,8 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
         sync=None
         if report is None
         else AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source),
-        findings=[_build_finding_row(stored_finding) for stored_finding in check.result.findings],
+        findings=[msgspec.structs.replace(finding, **finding.location) for finding in check.result.findings],
     )
-
-
-def _build_finding_row(finding: StoredFinding) -> FindingRow:
-    """Convert a finding to an output row that is compatible with scripts written for version 0.1.0."""
-    return FindingRow(**msgspec.structs.asdict(finding) | finding.location, first_seen=finding.first_seen_at)
 
 
 def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
@@ -276,7 +261,7 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
         yield f"  {group[0].kind.value}: {_format_location(group)}{example_label}{text}; since {since}"
 
 
-def _format_location(findings: Sequence[FindingRow]) -> str:
+def _format_location(findings: Sequence[StoredFinding]) -> str:
     """Return a prefix such as "node 2 astute: ", or "" if the findings are about the whole environment."""
     node_ids = dict.fromkeys(finding.node for finding in findings if finding.node)
     names_by_label = {

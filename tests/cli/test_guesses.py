@@ -93,11 +93,6 @@ def test_wrong_command_line_gets_the_right_one(line: str, capsys: pytest.Capture
         LEAF_COMMANDS[path].make_context(path[-1], words[len(path) :])
 
 
-def test_option_without_effect_is_not_suggested(capsys: pytest.CaptureFixture[str]) -> None:
-    assert "--manifests" in get_usage_error("lookup debug --manifest x", capsys)
-    assert "--manifests" not in get_usage_error("sync --manifest x", capsys)
-
-
 def test_every_subcommand_is_found_from_the_top_level(capsys: pytest.CaptureFixture[str]) -> None:
     names = [path[-1] for path in ALL_COMMANDS]
     for path in LEAF_COMMANDS:

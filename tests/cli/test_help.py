@@ -96,7 +96,7 @@ def test_example_is_a_valid_command_line(path: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("path", LEAF_COMMANDS, ids=" ".join)
 def test_every_option_has_help(path: tuple[str, ...]) -> None:
     options = [option for option in LEAF_COMMANDS[path].params if isinstance(option, click.Option)]
-    assert [option.opts for option in options if not (option.help or option.hidden)] == []
+    assert [option.opts for option in options if not option.help] == []
 
 
 def test_every_setting_has_an_option() -> None:

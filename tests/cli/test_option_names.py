@@ -5,11 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 
 import click
-import pytest
 
-from configdb_sync.cli.help import add_options_to_suggestions
-from configdb_sync.cli.main import cli as root_command
-from tests.cli.support import LEAF_COMMANDS, get_help
+from tests.cli.support import LEAF_COMMANDS
 
 OPTIONS = [
     (" ".join(path), parameter)
@@ -53,44 +50,3 @@ def test_format_always_has_its_short_flags() -> None:
         path for path, option in OPTIONS if "--format" in option.opts and not {"-f", "-o"} <= {*option.opts}
     ]
     assert commands_without_flag == []
-
-
-@pytest.mark.parametrize(
-    ("path", "operands", "old_flag", "new_flag"),
-    [
-        (("override", "apply"), ["-"], "--quick", "--syntax-only"),
-        (("node", "forget"), ["2"], "--remove", "--delete"),
-        (("admin", "status-page"), [], "--remove", "--disable"),
-    ],
-)
-def test_former_flag_works_but_is_hidden_and_deprecated(
-    path: tuple[str, ...], operands: list[str], old_flag: str, new_flag: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    old, new = (LEAF_COMMANDS[path].make_context(path[-1], [*operands, flag]).params for flag in (old_flag, new_flag))
-    assert old == new
-    assert capsys.readouterr().err.count(f"deprecated for this command; use {new_flag}") == 1
-    assert old_flag not in get_help(*path).split()
-
-
-@pytest.mark.parametrize(
-    ("command", "flag"),
-    [
-        *((command, "--manifests") for command in ("sync", "status", "watch", "override list", "history undo 1")),
-        *((command, "--manifests") for command in ("node replace 1 2", "node restore")),
-        ("node restore", "--failure-policy"),
-        ("node restore", "--page-url"),
-    ],
-)
-def test_option_without_effect_is_accepted_but_not_offered(
-    command: str, flag: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    words = command.split()
-    path = tuple(word for word in words if not word.isdigit())
-    operands = words[len(path) :]
-    context = LEAF_COMMANDS[path].make_context(path[-1], [*operands, flag, "a", f"{flag}=b"])
-    assert context.params == LEAF_COMMANDS[path].make_context(path[-1], operands).params
-    assert capsys.readouterr().err == f"Warning: {flag} has no effect on this command; omit it\n"
-    assert flag not in [item.value for item in LEAF_COMMANDS[path].shell_complete(context, "--")]
-    root_context = click.Context(root_command)
-    with LEAF_COMMANDS["lookup",].make_context("lookup", ["a", "--manifests", "m"], root_context):
-        assert add_options_to_suggestions(f"`configdb-sync {command}`") == f"`configdb-sync {command}`"

@@ -16,7 +16,6 @@ from configdb_sync.operations.services.presets import STATUS_PAGE
     "status-page",
     cls=DocumentedCommand,
     example="configdb-sync admin status-page",
-    renamed_flags={"--remove": "--disable"},
 )
 @listen_option("the page", STATUS_PAGE.default_port)
 @click.option(

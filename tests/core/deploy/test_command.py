@@ -9,7 +9,6 @@ import pytest
 from configdb_sync.api.status import export_status
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli import deploy, output
-from configdb_sync.errors import SettingsError
 from tests.core.deploy.conftest import NEW_PASSWORD, NOVA, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
 
 pytestmark = pytest.mark.slow
@@ -43,28 +42,6 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     assert "Batch 1 of 1: redeploy node 2" in result.err
     result = fuel.cloud.cli("deploy", "--node", 2)
     assert (result.code, result.out.split("\n")[0]) == (ExitCode.OK, "Nothing to deploy in environment 5.")
-
-
-@pytest.mark.sample("arguments0")
-@pytest.mark.parametrize("arguments", [["--quick"], ["--task", "logging"], ["--task=logging", "--dry-run"]])
-def test_removed_option_says_what_to_use_instead(fuel: FuelCloud, arguments: list[str]) -> None:
-    flag = arguments[0].partition("=")[0]
-    result = fuel.cloud.cli("deploy", *arguments)
-    assert (result.code, f"{flag} was removed" in result.err, "nova.conf:" in result.err) == (
-        ExitCode.USAGE,
-        True,
-        True,
-    )
-    assert flag not in fuel.cloud.cli("deploy", "--help").out
-
-
-@pytest.mark.sample("deploy")
-@pytest.mark.parametrize("method", ["deploy", "plan_rollout"])
-def test_removed_argument_is_explained_in_python_too(fuel: FuelCloud, method: str) -> None:
-    with pytest.raises(SettingsError, match="`quick` was removed"):
-        getattr(fuel.env, method)(quick=True)
-    with pytest.raises(TypeError, match="nodes"):
-        getattr(fuel.env, method)(nodes="2")
 
 
 @pytest.mark.long

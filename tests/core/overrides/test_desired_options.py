@@ -185,7 +185,7 @@ def test_file_keeps_the_text_of_an_option(cloud: Cloud, monkeypatch: pytest.Monk
     lines = ["version: 1", "name: a", "overrides:"]
     for index, text in enumerate([*SPELLINGS, "{env: MODE, type: yaml}"]):
         lines.append(f"- {{key: 'nova.conf:a/{index}', node: 2, value: {text}}}")
-    for flags in (["--dry-run", "--quick"], ["--force"], ["--exit-code"]):
+    for flags in (["--dry-run", "--syntax-only"], ["--force"], ["--exit-code"]):
         assert cloud.cli("override", "apply", "-", *flags, stdin="\n".join(lines)).code == 0
     export = cloud.env.overrides.export(show_secrets=True)
     assert {rule.value for rule in export.rules} == {*SPELLINGS, "0660"}

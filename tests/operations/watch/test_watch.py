@@ -52,7 +52,7 @@ def test_manual_edit_is_found_and_resolved_by_the_next_sync(synced_cli: CommandL
     before = snapshot_contents(nodes_dir)
     (first_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
     (second_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
-    assert first_round["findings"][0]["first_seen"] == second_round["findings"][0]["first_seen_at"]
+    assert first_round["findings"][0]["first_seen_at"] == second_round["findings"][0]["first_seen_at"]
     (finding,) = first_round["findings"]
     assert (finding["kind"], finding["node"], finding["data_source"], finding["count"]) == (
         "drifted",
