@@ -16,6 +16,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from configdb_sync.basics.common.hints import SUGGESTED_COMMAND, add_environment
+from configdb_sync.basics.common.wording import format_count
 from configdb_sync.errors import ConfigDBSyncError
 
 CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
@@ -223,10 +224,20 @@ class DocumentedCommand(click.Command):
     ``example`` contains the example command lines, one per line.
     """
 
+    allow_extra_args = True  # `parse_args` rejects them, because click's error would print them.
+
     def __init__(self, *args: Any, example: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.params += _create_verbosity_options()
         self.example = example
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse a command line. The error for extra arguments omits them, because they may be secrets."""
+        extra_arguments = super().parse_args(ctx, args)
+        if extra_arguments and not ctx.resilient_parsing:
+            count = format_count(len(extra_arguments), "unexpected extra argument")
+            ctx.fail(f"Got {count}. For example: `{self.example.splitlines()[0]}`.")
+        return extra_arguments
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run the command, replacing Python parameter names in its error messages with command-line options."""
@@ -265,10 +276,11 @@ class CommandGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Look up the subcommand in the first argument. Raises ``click.UsageError`` if it does not exist."""
-        if args[0] not in self.list_commands(ctx) and not args[0].startswith("-"):
-            # Replace click's error message. It would print any secret after an equals sign, and would duplicate the
-            # suggestions from the `guesses` module.
-            ctx.fail(f"No such command {args[0].partition('=')[0]!r}.")
+        names = self.list_commands(ctx)
+        if args[0] not in names and not ctx.resilient_parsing:
+            # Click's own error would print any secret after an equals sign, and would not know the commands that a
+            # `LazyGroup` has not imported.
+            raise click.NoSuchCommand(args[0].partition("=")[0], possibilities=names, ctx=ctx)
         return super().resolve_command(ctx, args)
 
 

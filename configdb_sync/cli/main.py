@@ -83,7 +83,7 @@ def main(arguments: list[str] | None = None) -> None:
     except ConfigDBSyncError as error:
         _exit_with_error(str(error), get_exit_code(error))
     except click.ClickException as error:
-        _show_usage_error(error, sys.argv[1:] if arguments is None else arguments)
+        _show_usage_error(error)
         sys.exit(ExitCode.USAGE)
     except UnicodeEncodeError:
         # File names may contain arbitrary bytes, and their errors are handled elsewhere. All other arguments must be
@@ -102,25 +102,11 @@ def main(arguments: list[str] | None = None) -> None:
     sys.exit(exit_code if isinstance(exit_code, int) else ExitCode.OK)
 
 
-def _show_usage_error(error: click.ClickException, arguments: list[str]) -> None:
-    """Print a usage error, followed by the command that the user probably meant."""
-    # Deferred: this module is needed only after a usage error.
-    from configdb_sync.cli.guesses import format_advice, hide_extra_arguments
-
-    if isinstance(error, click.NoSuchOption):
-        # Drop click's suggestions. Its similarity check includes the dashes, so it suggests --debug for --node.
-        error = click.NoSuchOption(error.option_name, ctx=error.ctx)
-    elif (message := hide_extra_arguments(error.message, arguments)) != error.message:
-        error = click.UsageError(message, getattr(error, "ctx", None))
+def _show_usage_error(error: click.ClickException) -> None:
+    """Print click's error like any other message, so that it is wrapped and its control characters are escaped."""
     usage = io.StringIO()
     error.show(usage)
-    sentences = [usage.getvalue().rstrip()]
-    # A group without arguments shows its help instead of an error.
-    if isinstance(error, click.UsageError) and "\nError: " in f"\n{sentences[0]}":
-        if sentences[0].endswith(")"):
-            sentences[0] += "."
-        sentences += format_advice(cli, arguments, error)
-    output.show_message(" ".join(sentences), err=True)
+    output.show_message(usage.getvalue().rstrip(), err=True)
 
 
 def _get_color_mode() -> bool | None:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 import click
 
@@ -231,10 +231,13 @@ def target_option(*names: str, **attributes: Any) -> Callable[[F], F]:
     return _grouped_option(TARGET_HEADING, *names, **attributes)
 
 
-class _WholeNumber(click.IntRange):
-    """An integer range with a friendlier name in error messages."""
+class _EnvironmentId(click.IntRange):
+    """An environment ID. The error for any other value explains where to find the IDs."""
 
     name = "whole number"
+
+    def fail(self, message: str, param: click.Parameter | None = None, ctx: click.Context | None = None) -> NoReturn:
+        super().fail(f"{message} `configdb-sync status` lists the environments with their IDs.", param, ctx)
 
 
 class FiniteRange(click.FloatRange):
@@ -276,7 +279,7 @@ def env_option(
     The command receives the value as ``environment``, or as ``environments`` if ``multiple`` is true.
     """
     parameter_name = "environments" if multiple else "environment"
-    id_type = _WholeNumber(min_id, MAX_ENVIRONMENT_ID)
+    id_type = _EnvironmentId(min_id, MAX_ENVIRONMENT_ID)
     return target_option(
         "--env", parameter_name, type=id_type, required=required, multiple=multiple, metavar="N", help=help_text
     )

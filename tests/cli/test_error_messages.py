@@ -80,8 +80,8 @@ STATUS = "status --env 1"
 
 ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Names of commands and options
-    ("overide --env 1", USAGE, "command", "overide", "Did you mean `configdb-sync override list --env 1"),
-    ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean `configdb-sync override export --env 1"),
+    ("overide --env 1", USAGE, "command", "overide", "Did you mean 'override'?"),
+    ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
     (f"{RAW_OVERRIDE} --kee debug {VALUE_TRUE}", USAGE, "option", "--kee", "--key"),
     ("config get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),

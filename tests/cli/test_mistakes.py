@@ -1,4 +1,4 @@
-"""A first guess either works, or its error has the command that does."""
+"""A first guess either works, or its error leads to the fix without repeating a secret."""
 
 from __future__ import annotations
 
@@ -14,67 +14,16 @@ import pytest
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.times import parse_duration, parse_future_time, parse_past_time
 from configdb_sync.basics.settings.loader import PARSERS
-from configdb_sync.cli import guesses
+from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.main import main
 from configdb_sync.core.overrides.expiry import parse_expiry
 from configdb_sync.errors import SettingsError
-from tests.cli.support import ALL_COMMANDS, LEAF_COMMANDS
+from tests.cli.support import LEAF_COMMANDS
 from tests.support.command_line import CommandLine
 from tests.support.fixtures import ROOT
 from tests.support.trees import create_node_trees
 
 NOW = datetime(2027, 3, 10, 12, tzinfo=UTC)
-GUESSES = {
-    "diff debug": "diff --key debug",
-    "diff 1 node-2": "diff --node 1,node-2",
-    "history --since 7d": "history list --since 7d",
-    "history 2": "history show 2",
-    "history req-c361a80d": "history show req-c361a80d",
-    "history list -n 5": "history list --limit 5",
-    "history --env 1 list": "history list --env 1",
-    "backup /var/backups/state.tgz": "admin backup /var/backups/state.tgz",
-    "backup --help": "admin backup --help",
-    "admin backup --output state.tgz": "admin backup state.tgz",
-    "config override --key workers 3": "config override --value VALUE --key workers",
-    "tenant token blue --replce": "tenant token blue --replace",
-    "watch --prometheus cloud.prom": "watch --text-file cloud.prom",
-    "snyc": "sync",
-    "config rm_override -k debug": "config rm-override -k debug",
-    "tenant creat acme": "tenant create acme",
-    "plan --evn=1": "plan --env 1",
-    "help override set": "override set --help",
-    "--env 1 status": "status --env 1",
-    "status --json": "status --format json",
-    "status --node 2": "node show 2",
-    "undo": "history undo last",
-    "get debug": "lookup debug --node NODE",
-    "lookup 2 debug": "lookup debug --node 2",
-    "lookup debug --all": "diff --key debug",
-    "find --key debug": "find debug",
-    "sync /": "sync --from /",
-    "sync --dry-run --node 2": "plan --node 2",
-    "deploy compute": "deploy --role compute",
-    "deploy --all": "deploy",
-    "set debug=true --all": "override set debug=true --all",
-    "override debug=true --all --expires 8h": "override set debug=true --all --for 8h",
-    "override rm debug --all": "override unset debug --all",
-    "override unset --all": "override clear",
-    "override import cloud.yaml": "override apply cloud.yaml",
-    "override apply -f cloud.yaml": "override apply cloud.yaml",
-    "apply -f cloud.yaml": "override apply cloud.yaml",
-    "override apply -f - --prune": "override apply - --prune",
-    "config override --key debug true": "config override --value VALUE --key debug",
-    "override diff cloud.yaml": "override apply cloud.yaml --dry-run",
-    "override export cloud.yaml": "override export --output cloud.yaml",
-    "node delete 3 --yes": "node forget 3 --delete",
-    "node forget --delete --yes": "node forget --delete",
-    "node forget --yes -y": "node forget --delete",
-    "status -f json --json": "status -f json",
-    "status 1 --env 1": "status --env 1",
-    "override diff cloud.yaml --dry-run": "override apply cloud.yaml --dry-run",
-    "config get globals": "config get --data-source globals",
-    "config override debug=true --node 2": "config override --set debug=true --node 2",
-}
 
 
 def get_usage_error(line: str, capsys: pytest.CaptureFixture[str]) -> str:
@@ -84,64 +33,25 @@ def get_usage_error(line: str, capsys: pytest.CaptureFixture[str]) -> str:
     return capsys.readouterr().err
 
 
-@pytest.mark.parametrize("line", GUESSES)
-def test_wrong_command_line_gets_the_right_one(line: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert get_usage_error(line, capsys).endswith(f"Did you mean `configdb-sync {GUESSES[line]}`?\n")
-    words = shlex.split(GUESSES[line])
-    path = next(path for path in LEAF_COMMANDS if tuple(words[: len(path)]) == path)
-    if "--help" not in words:
-        LEAF_COMMANDS[path].make_context(path[-1], words[len(path) :])
-
-
-def test_every_subcommand_is_found_from_the_top_level(capsys: pytest.CaptureFixture[str]) -> None:
-    names = [path[-1] for path in ALL_COMMANDS]
-    for path in LEAF_COMMANDS:
-        # A word that several groups have, or that is a synonym, leads to the most common commands instead.
-        if path[1:] and names.count(path[-1]) == 1 and path[-1] not in {"get", "delete", "remove", "check", "audit"}:
-            assert f"`configdb-sync {' '.join(path)}" in get_usage_error(path[-1], capsys)
-
-
-def test_tables_match_the_commands() -> None:
-    assert set(guesses._SUBCOMMAND_NAMES.split()) == {path[-1] for path in ALL_COMMANDS if path[1:]}
-    targets = [target.partition(" --")[0] for synonyms in guesses._SYNONYMS.values() for target in synonyms]
-    for name in (*targets, *guesses._SPECIAL_CASES.values()):
-        assert tuple(name.split()) in LEAF_COMMANDS
-    for name, flag in guesses._FLAGS_BY_COMMAND.items():
-        assert any(flag in parameter.opts for parameter in LEAF_COMMANDS[tuple(name.split())].params)
-
-
 @pytest.mark.parametrize(
     ("line", "advice"),
     [
-        ("override set debug=true --all --deploy --env 1", "--all --env 1 && configdb-sync deploy --env 1`"),
-        ("override show debug", "For example: `configdb-sync override list"),
-        ("history list --xyzzy", "Its options are: --env"),
-        ("history list --author ann", "with grep"),
-        ("status --html", "configdb-sync status --html"),
-        ("uninstall", 'see "Uninstall"'),
-        ("status --nodes", "`configdb-sync watch` checks each node"),
-        ("override extend debug --for 1d", "To extend a rule, set it again"),
-        ("tenant assign acme --env 7", "tenant move admin DESTINATION"),
-        ("tenant move --env 7 acme", "tenant move admin DESTINATION --env N`"),
-        ("serve tenants --listen 0.0.0.0:8084", "--public HOST:PORT for the tenants"),
-        ("diff --node 2 --since 1d", "history list --since"),
-        ("override list --since 1d", "history list --since"),
-        ("override delete -f cloud.yaml", "--prune"),
-        ("history undo last --node 2", "Its options are: "),
-        ("help admin", "`configdb-sync admin --help`"),
-        ("help override", "`configdb-sync override --help`"),
-        ("admin encryption enable", "create-key FILE"),
-        ("get nodes", "node list"),
-        ("override set -f cloud.yaml", "override apply FILE"),
-        ("tenant move acme", "tenant move admin DESTINATION"),
-        ("tenant frobnicate acme", "The commands are: "),
-        ("node drain 3", "The commands are: "),
+        ("snyc", "Did you mean 'sync'?"),
+        ("admin bakup", "Did you mean 'backup'?"),
+        ("config rm_override -k debug", "'rm-override'"),
+        ("tenant token blue --replce", "'--replace'"),
+        ("plan --evn=1", "'--env'"),
+        ("diff debug", "1 unexpected extra argument. For example: `configdb-sync diff"),
         ("status --env production", "`configdb-sync status` lists the environments"),
-        ("xyzzy", "The commands are: plan, sync"),
+        ("xyzzy", "Try 'configdb-sync --help'"),
     ],
 )
-def test_line_without_one_equivalent_gets_advice(line: str, advice: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_wrong_command_line_gets_advice(line: str, advice: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert advice in get_usage_error(line, capsys)
+
+
+def test_every_command_has_the_class_that_hides_extra_arguments() -> None:
+    assert [path for path, command in LEAF_COMMANDS.items() if not isinstance(command, DocumentedCommand)] == []
 
 
 @pytest.mark.parametrize(
@@ -153,11 +63,15 @@ def test_line_without_one_equivalent_gets_advice(line: str, advice: str, capsys:
         "override rabbit.password=CANARY --all",
         "find --value CANARY",
         "backup file --database=postgresql://user:CANARY@host/db",
+        "-- --password=CANARY",
+        "sync --password=CANARY",
+        "sync --password CANARY",
+        "sync -pCANARY",
+        "deploy --yes=CANARY",
     ],
 )
-def test_suggestion_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_command_or_option_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[str]) -> None:
     error = get_usage_error(line, capsys)
-    assert "VALUE" in error
     assert "CANARY" not in error
 
 
@@ -168,6 +82,7 @@ def test_suggestion_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[s
         "lookup rabbit.password --node 1 CANARY",
         "config override --key rabbit.password CANARY",
         "sync rabbit.password=CANARY more",
+        "sync CANARY",
     ],
 )
 def test_parser_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[str]) -> None:
@@ -399,14 +314,3 @@ def test_option_is_not_called_absent_from_a_file_that_was_not_read(example: Comm
     example("override", "set", "nova.conf:DEFAULT/reserved_host_disk_mb=4096", "--node", 2)
     assert "(not overridden) -> 4096" in example("node", "replace", 2, 3).out
     assert "(not overridden) -> 4096" in example("history", "undo", "last").out
-
-
-def test_synonym_of_a_given_option_is_dropped(capsys: pytest.CaptureFixture[str]) -> None:
-    for replacement, synonyms in guesses._FLAG_SYNONYMS.items():
-        flag, *value = replacement.split()
-        synonym = synonyms.split()[-1]
-        for path, command in LEAF_COMMANDS.items():
-            options = guesses._get_options(command)
-            if flag in options and synonym not in options and (value or options[flag].is_flag):
-                advice = get_usage_error(" ".join([*path, replacement, synonym]), capsys).partition("Did you mean")[2]
-                assert advice.replace("`", " ").split().count(flag) <= 1, advice
