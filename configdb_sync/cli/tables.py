@@ -9,7 +9,6 @@ import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from itertools import repeat
 from typing import Any
 
 import click
@@ -30,9 +29,6 @@ from configdb_sync.cli.output import (
 from configdb_sync.errors import SettingsError
 
 _COLUMN_GAP = "  "
-_ORDINARY_ID_LENGTH = 32
-_READABLE_COLUMN_WIDTH = 20
-_TIGHT_COLUMN_WIDTH = 16
 _MIN_COLUMN_WIDTH = 8
 _CSV_ESCAPED_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "'")
 """Characters that start a spreadsheet formula, and the apostrophe that escapes them."""
@@ -160,128 +156,61 @@ def format_table(
 ) -> list[str]:
     """Format a table, and return its lines.
 
-    Columns that are not in ``truncate`` are treated as IDs. An ID is never shortened or split, so that it can be
-    copied. If an ID is wider than its column, the row continues on a second line, as in the output of ``df``. If an ID
-    would extend past the edge of the terminal, it is printed on a separate line.
-
     Args:
         headings: The column headings.
         rows: The cell values for each row.
-        truncate: The headings of the columns that may be shortened. The widest column is shortened first.
+        truncate: The headings of the columns that may be shortened. The other columns are treated as IDs, and never
+            lose a character.
         fit: Whether to fit the table to the terminal. In a pipe, the width is never limited, because ``grep`` needs
             each row on one line.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
 
-    text_rows = [[sanitize_line(_format_table_cell(value)) for value in row] for row in rows]
-    is_truncatable = [heading in truncate for heading in headings]
-    terminal_width = get_terminal_width(sys.stdout)
-    max_width = terminal_width if fit and terminal_width else sys.maxsize
-    available_width = max_width - len(_COLUMN_GAP) * (len(headings) - 1)
-    column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
-    column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, available_width)
-
-    lines = []
-    for cells in (list(headings), *text_rows):
-        for index, width in enumerate(column_widths):
-            if is_truncatable[index] and cell_len(cells[index]) > width:
-                cells[index] = f"{set_cell_size(cells[index], width - 1)}…"
-        lines += _lay_out_row(cells, column_widths, max_width)
-    return lines
+    text_rows = [headings, *([sanitize_line(_format_table_cell(value)) for value in row] for row in rows)]
+    widths = [max(map(cell_len, column)) for column in zip(*text_rows, strict=True)]
+    terminal_width = get_terminal_width(sys.stdout) if fit else None
+    if terminal_width is not None and _add_up_widths(widths) > terminal_width:
+        return _fit_table(text_rows, widths, [heading in truncate for heading in headings], terminal_width)
+    # Rich's table would give the same lines, but takes 20 times as long.
+    return [_COLUMN_GAP.join(map(set_cell_size, cells, widths)).rstrip() for cells in text_rows]
 
 
-def _lay_out_row(cells: Sequence[str], column_widths: Sequence[int], max_width: int) -> list[str]:
-    """Lay out a table row. The row spans several lines only if a cell is wider than its column."""
-    from rich.cells import cell_len  # Deferred: most commands print no table.
+def _fit_table(
+    rows: Sequence[Sequence[str]], widths: Sequence[int], is_truncatable: Sequence[bool], terminal_width: int
+) -> list[str]:
+    """Return the lines of a table that is too wide for the terminal. The widest columns are narrowed first.
 
-    lines = [""]
-    column_start = 0
-    for text, width in zip(cells, column_widths, strict=True):
-        is_past_right_edge = cell_len(text) > max(width, max_width - column_start)
-        if is_past_right_edge:
-            # The indent, if there is room for one, shows that the line continues a row.
-            indent = min(column_start, len(_COLUMN_GAP), max_width - cell_len(text))
-            lines += [" " * indent + text, ""]
-        elif text:
-            is_column_occupied = bool(lines[-1]) and cell_len(lines[-1] + _COLUMN_GAP) > column_start
-            if is_column_occupied:
-                lines.append("")
-            lines[-1] += " " * (column_start - cell_len(lines[-1])) + text
-        column_start += width + len(_COLUMN_GAP)
-    return [line.rstrip() for line in lines if line] or [""]
-
-
-def _compute_column_widths(
-    headings: Sequence[str],
-    column_lengths: Sequence[Sequence[int]],
-    is_truncatable: Sequence[bool],
-    available_width: int,
-) -> list[int]:
-    """Return the width of each column, given the lengths of its cells.
-
-    The columns are narrowed in increasingly aggressive steps until the table fits. A column is never narrower than its
-    heading. Text that does not fit its column will be truncated, whereas an ID will overflow onto another line.
+    IDs stay on one line, so that they can be copied. If that leaves no room for the other columns, the longest IDs are
+    folded.
     """
+    # Deferred: most tables fit.
+    from rich import console, table, text
 
-    def choose_widths(text_widths: Iterable[int], id_widths: Iterable[int]) -> list[int]:
-        """Use ``text_widths`` for the columns that can be truncated, and ``id_widths`` for the ID columns."""
-        columns = zip(headings, is_truncatable, text_widths, id_widths, strict=False)
-        return [
-            max(len(heading), text_width if is_text else id_width) for heading, is_text, text_width, id_width in columns
-        ]
-
-    def shrink(widths: Sequence[int], *, text_to: int, ids_to: Iterable[int]) -> list[int]:
-        return _fit_widths(widths, choose_widths(repeat(text_to), ids_to), available_width)
-
-    full_widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
-
-    # Prefer one line per row, even if that makes the other columns a little tight.
-    widths = shrink(full_widths, text_to=_TIGHT_COLUMN_WIDTH, ids_to=full_widths)
-    if sum(widths) <= available_width:
-        return widths
-
-    # Let the longest 5% of the IDs overflow first, so that a few wide IDs do not take space from other columns.
-    widths = choose_widths(full_widths, map(_compute_95th_percentile, column_lengths))
-    widths = shrink(widths, text_to=_READABLE_COLUMN_WIDTH, ids_to=widths)
-
-    # Long IDs overflow their column before the other columns become too narrow to read.
-    usual_lengths = [_get_usual_id_length(lengths) for lengths in column_lengths]
-    widths = shrink(widths, text_to=_READABLE_COLUMN_WIDTH, ids_to=usual_lengths)
-    widths = shrink(widths, text_to=_MIN_COLUMN_WIDTH, ids_to=usual_lengths)
-
-    # If the table is still too wide, IDs of ordinary length overflow too, unless even that would not make it fit.
-    narrowest_widths = shrink(widths, text_to=_MIN_COLUMN_WIDTH, ids_to=repeat(_MIN_COLUMN_WIDTH))
-    if sum(narrowest_widths) <= available_width:
-        return narrowest_widths
-    return widths
+    min_widths = [min(width, _MIN_COLUMN_WIDTH) for width in widths]
+    for index in sorted(range(len(widths)), key=widths.__getitem__):
+        spare_width = terminal_width - _add_up_widths(min_widths)
+        if not is_truncatable[index] and widths[index] <= min_widths[index] + spare_width:
+            min_widths[index] = widths[index]
+    # Rich narrows only the columns that may wrap.
+    columns = [table.Column(no_wrap=minimum == width) for minimum, width in zip(min_widths, widths, strict=True)]
+    grid = table.Table.grid(*columns, padding=(0, len(_COLUMN_GAP), 0, 0))
+    for cells in rows:
+        # Rich would interpret markup and emoji codes in a plain string.
+        grid.add_row(
+            *(
+                text.Text(cell, no_wrap=is_text, overflow="ellipsis" if is_text else "fold")
+                for cell, is_text in zip(cells, is_truncatable, strict=True)
+            )
+        )
+    # On a very narrow terminal, let the lines overflow. Rich would omit the columns for which there is no room.
+    width = max(terminal_width, _add_up_widths(min_widths))
+    lines = console.Console(width=width, force_terminal=False).render_lines(grid, pad=False)
+    return ["".join(segment.text for segment in line).rstrip() for line in lines]
 
 
-def _compute_95th_percentile(lengths: Sequence[int]) -> int:
-    if not lengths:
-        return 0
-    return sorted(lengths)[len(lengths) * 19 // 20]
-
-
-def _get_usual_id_length(lengths: Sequence[int]) -> int:
-    """Return a column width that fits 90% of the ordinary-length IDs, and at least 25% of all IDs."""
-    ordinary_lengths = sorted(length for length in lengths if length <= _ORDINARY_ID_LENGTH)
-    upper_decile = ordinary_lengths[len(ordinary_lengths) * 9 // 10] if ordinary_lengths else 0
-    lower_quartile = sorted(lengths)[len(lengths) // 4] if lengths else 0
-    return max(upper_decile, lower_quartile)
-
-
-def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], available_width: int) -> list[int]:
-    """Narrow the widest columns until their sum is at most ``available_width``, or all have their minimum width."""
-    fitted_widths = [
-        min(width, max(available_width, minimum)) for width, minimum in zip(widths, min_widths, strict=True)
-    ]
-    for _ in range(sum(fitted_widths) - available_width):
-        shrinkable_indexes = [index for index, width in enumerate(fitted_widths) if width > min_widths[index]]
-        if not shrinkable_indexes:
-            break
-        fitted_widths[max(shrinkable_indexes, key=fitted_widths.__getitem__)] -= 1
-    return fitted_widths
+def _add_up_widths(column_widths: Sequence[int]) -> int:
+    return sum(column_widths) + len(_COLUMN_GAP) * (len(column_widths) - 1)
 
 
 def format_csv(headings: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:

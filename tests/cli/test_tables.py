@@ -64,69 +64,45 @@ def test_only_truncatable_columns_are_shortened() -> None:
     _, line = format_table(["id", "text", "note"], [["i" * 40, "t" * 500, "short"]], truncate=["text", "note"])
     assert line.split() == ["i" * 40, f"{'t' * 30}…", "short"]
     assert len(line) == 80
-    assert format_table(["id"], [["i" * 500]]) == ["id", "i" * 500]
 
 
-def test_row_continues_under_its_heading_after_a_long_id() -> None:
-    ids = ["a", "b", "c" * 50, "d" * 70]
-    heading, *lines = format_table(["id", "text"], [[row_id, "t" * 100] for row_id in ids], truncate=["text"])
-    assert [line.split()[0] for line in lines if not line.startswith(" ")] == ids
-    assert [line.index("t") for line in lines if "t" in line] == [heading.index("text")] * 4
-    assert max(map(len, lines)) == 80
-
-
-@pytest.mark.parametrize("columns", [40, 60, 80])
-@pytest.mark.parametrize("key_length", [30, 42, 50])
-def test_cells_start_under_their_headings(monkeypatch: pytest.MonkeyPatch, columns: int, key_length: int) -> None:
+@pytest.mark.parametrize("columns", [1, 37, 40, 60, 80])
+@pytest.mark.parametrize("key_length", [30, 50, 200])
+def test_long_id_folds_under_its_heading_and_loses_nothing(monkeypatch, columns, key_length):
     monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: columns)
-    headings = ["source", "key", "nodes", "value"]
-    rows = [["S" * 4, "K" * key_length, "N" * 8, "V" * 19]] * 3 + [["S" * 7, "K" * 15, "N" * 8, "V" * 19]] * 7
-    heading, *lines = format_table(headings, rows, truncate=["nodes", "value"])
-    for name in headings:
-        letter = name[0].upper()
-        assert {line.index(letter) for line in lines if letter in line and set(line.strip()) != {"K"}} == {
-            heading.index(name)
-        }
+    row = ["S" * 7, "K" * key_length, "N" * 8, "V" * 40]
+    lines = format_table(["s", "k", "n", "v"], [row], truncate=["n", "v"])
+    assert max(map(len, lines)) <= max(columns, 37)
+    for letter in "SKNV":
+        assert {line.index(letter) for line in lines if letter in line} == {lines[0].index(letter.lower())}
+    assert ("".join(lines).count("S"), "".join(lines).count("K")) == (7, key_length)
+
+
+def test_only_the_longest_id_folds():
+    row = ["k" * 40, "v" * 20, "role compute", "2030-01-02 03:04", "r" * 30]
+    _, first_line, *rest = format_table(
+        ["key", "value", "for", "expires", "reason"], [row], truncate=["value", "reason"]
+    )
+    assert "role compute  2030-01-02 03:04" in first_line
+    assert set("".join(rest)) == {"k"}
+
+
+def test_piped_row_stays_on_one_line(monkeypatch):
+    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: None)
+    rows = [["k" * 500, "v" * 500], ["界", "x"]]
+    assert format_table(["key", "value"], rows, truncate=["value"])[1:] == ["  ".join(rows[0]), f"界{' ' * 500}x"]
+
+
+def test_narrowed_cells_are_not_markup():
+    cells = ["[bold]:smile:[/x]", "[link=x]:smile:\x1b" + "t" * 100]
+    heading, line = format_table(["[id]", "[text]"], [cells], truncate=["[text]"])
+    assert heading.split() == ["[id]", "[text]"]
+    assert line.startswith("[bold]:smile:[/x]  [link=x]:smile:\\u001bttt")
 
 
 def test_slightly_too_wide_table_keeps_one_line_per_row() -> None:
     rows = [["node", "k" * 42, "19,20,21", "v" * 19], *[["cluster", "k", "19,20,21", "v" * 19]] * 4]
     assert len(format_table(["source", "key", "nodes", "value"], rows, truncate=["value"])) == 6
-
-
-def test_rare_wide_id_does_not_split_the_other_rows() -> None:
-    rows = [["node", "k" * 45, "v" * 20]] * 10 + [["node", "k", "v"]] * 30 + [["s" * 30, "k", "v"]]
-    assert format_table(["source", "key", "value"], rows, truncate=["value"])[1].split() == rows[0]
-
-
-def test_table_too_wide_even_when_narrowed_keeps_one_line_per_row(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: 40)
-    headings = ["env", "status", "last run", "outcome", "nodes", "findings"]
-    rows = [["7", "ACTIVE", "2030-01-02 03:04", "OK", "3", "0"]]
-    assert format_table(headings, rows) == format_table(headings, rows, fit=False)
-
-
-def test_row_continues_on_a_second_line_if_its_ordinary_ids_do_not_fit() -> None:
-    cells = ["k" * 32, "v" * 20, "role compute", "pending", "2030-01-02 03:04", "r" * 30]
-    lines = format_table(["key", "value", "for", "state", "expires", "reason"], [cells], truncate=["value", "reason"])
-    assert max(map(len, lines)) <= 80
-    heading_line, first_line, second_line = lines[:3]
-    assert first_line == "k" * 32
-    assert second_line.index("pending") == heading_line.index("state")
-
-
-@pytest.mark.parametrize("length", [60, 72, 73, 79, 80, 81, 200])
-def test_long_key_stays_whole_and_overflows_only_if_it_is_wider_than_the_terminal(length: int) -> None:
-    key = "k" * length
-    rows = [["astute", "debug", "true"], ["astute", key, "false"]]
-    lines = format_table(["source", "key", "value"], rows, truncate=["value"])
-    assert " ".join(lines[2:]).split() == rows[1]
-    assert [line for line in lines if len(line) > 80] == ([key] if length > 80 else [])
-
-
-def test_rare_wide_id_does_not_shorten_the_values_of_other_rows() -> None:
-    rows = [[source, "k" * 32, "v" * 20] for source in ["astute"] * 20 + ["override/configuration/cluster"]]
-    assert format_table(["source", "key", "value"], rows, truncate=["value"])[1].split() == rows[0]
 
 
 def test_table_without_truncatable_columns_fits_unless_fit_is_false() -> None:
