@@ -92,13 +92,13 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     facts = _extract_base_facts(node, documents) or node.facts
     identifier, rules = NodeIdentifier(node.context.run), node.context.rules.rule_set.rules
     plan.inventory_node, role_warnings = identifier.build_node(facts, node.remote.levels, rules)
-    plan.warnings += role_warnings
+    plan.warnings += tuple(role_warnings)
     plan.is_undeployed = (
         node.options.stage is Stage.PRE and GLOBALS in node.records.local and not node.snapshot.has_globals
     )
     plan.uses_hiera_backend = _uses_hiera_backend(facts)
     for base_document in node.base_documents.values():
-        plan.plugin_blocks += find_plugin_blocks(base_document.values)
+        plan.plugin_blocks += tuple(find_plugin_blocks(base_document.values))
 
     # Determine the withheld uploads first, because rules are rendered from the values that ConfigDB will contain.
     documents |= withhold_shrunken_uploads(node, plan.inventory_node, documents)
@@ -113,14 +113,14 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     decisions = _decide_documents(node, documents, rendering)
     if rendering is not None and node.supports_writes:
         with node.optional_steps.guard(Step.WARNINGS):
-            plan.warnings += find_override_warnings(node, rendering, rule_set, decisions)
+            plan.warnings += tuple(find_override_warnings(node, rendering, rule_set, decisions))
     for error in plan.problems:
         if error.file and error.data_source not in decisions and is_affected_by_overrides(node, error, rendering):
-            plan.failed_override_files.append(error.file)
+            plan.failed_override_files += (error.file,)
     if node.supports_writes:
         with node.optional_steps.guard(Step.FINDINGS):
-            plan.problems += find_undeclared_overrides(node, paths)
-    return NodeWork(plan.build(), node, decisions, rule_set, rendering)
+            plan.problems += tuple(find_undeclared_overrides(node, paths))
+    return NodeWork(plan, node, decisions, rule_set, rendering)
 
 
 def _decide_documents(

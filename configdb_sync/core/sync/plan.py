@@ -13,7 +13,9 @@ import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any
+from typing import Self
+
+import msgspec
 
 from configdb_sync.basics.common.jsonvalues import Serializable, dumps_canonical
 from configdb_sync.basics.common.names import natural_sort_key
@@ -90,9 +92,9 @@ class DocumentChange:
         return (self.data_source, self.path, self.file_action.value, *vars(self.digests).values())
 
 
-@dataclass(frozen=True)
+@dataclass
 class NodePlan:
-    """The sync plan for one node.
+    """The sync plan for one node. It is filled in while the node's documents are examined, and not changed afterwards.
 
     Attributes:
         node: The node ID.
@@ -128,6 +130,17 @@ class NodePlan:
     uses_hiera_backend: bool = False
     plugin_blocks: tuple[str, ...] = ()
 
+    @classmethod
+    def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> Self:
+        """Return a plan that contains only the ignored files, notes and errors of ``node_map``."""
+        return cls(
+            node_id,
+            fqdn,
+            undeclared_files=node_map.undeclared,
+            notes=tuple(f"{name}: {note}" for name, note in node_map.notes.items()),
+            problems=tuple(error.with_context(node=node_id) for error in node_map.errors.values()),
+        )
+
     @property
     def has_changes(self) -> bool:
         """Whether anything is uploaded or written for this node."""
@@ -139,53 +152,15 @@ class NodePlan:
         return (*self.unchanged_sources, *(change.data_source for change in self.changes))
 
 
-@dataclass
-class PlanBuilder:
-    """Collects one node's plan while its documents are examined."""
-
-    node: str
-    fqdn: str | None
-    undeclared_files: tuple[str, ...]
-    notes: list[str]
-    problems: list[ConfigDBSyncError]
-    changes: list[DocumentChange] = field(default_factory=list)
-    unchanged_sources: list[str] = field(default_factory=list)
-    unsafe_changes: list[UnsafeChange] = field(default_factory=list)
-    warnings: list[OverrideWarning] = field(default_factory=list)
-    is_undeployed: bool = False
-    inventory_node: Node | None = None
-    failed_override_files: list[str] = field(default_factory=list)
-    doubtful_secret_files: list[str] = field(default_factory=list)
-    uses_hiera_backend: bool = False
-    plugin_blocks: list[str] = field(default_factory=list)
-
-    @classmethod
-    def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
-        """Return a builder that already contains the notes and errors of ``node_map``."""
-        notes = [f"{name}: {note}" for name, note in node_map.notes.items()]
-        return cls(
-            node_id,
-            fqdn,
-            node_map.undeclared,
-            notes,
-            [error.with_context(node=node_id) for error in node_map.errors.values()],
-        )
-
-    def build(self) -> NodePlan:
-        """Return the plan."""
-        fields: Any = {name: tuple(value) if isinstance(value, list) else value for name, value in vars(self).items()}
-        return NodePlan(**fields)
-
-
-@dataclass(frozen=True)
-class EnvironmentChange:
-    """The objects that must be created in ConfigDB before values can be uploaded. Falsy if nothing is missing."""
+class EnvironmentChange(msgspec.Struct, frozen=True):
+    """The environment and the data sources that are created in ConfigDB before values can be uploaded."""
 
     creates_environment: bool
     component: str
     data_sources: tuple[str, ...]
 
     def __bool__(self) -> bool:
+        """Return whether anything is missing."""
         return self.creates_environment or bool(self.data_sources)
 
 

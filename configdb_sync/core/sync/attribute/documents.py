@@ -98,7 +98,7 @@ def _load_document(node: OpenNode, evidence: Evidence, data_source: str, path: s
             remote.get_values_digest(data_source) != EMPTY_DIGEST
             or remote.get_effective_digest(data_source) != EMPTY_DIGEST
         ):
-            node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
+            node.plan.notes += (f"{path}: the file does not exist yet; the main stage will handle it",)
         log_step(node.id, path, "deferred to the main stage, because it does not exist yet")
         return None
     source = _read_source(node, evidence, data_source, path)
@@ -106,7 +106,7 @@ def _load_document(node: OpenNode, evidence: Evidence, data_source: str, path: s
         node_values, notes = derive_file_values(source, remote, node.options, node.context.rules)
     else:
         node_values, notes = _derive_nailgun_values(source, remote)
-    node.plan.notes += notes
+    node.plan.notes += tuple(notes)
     # Fetch the data now, so that an error fails only this document and not the whole node.
     remote.get_outer_levels(data_source)
     remote.get_overrides(data_source)

@@ -39,9 +39,9 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
         # This source has no writable files, so upload the values without applying any overrides.
         return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
     if decision.file_action is FileAction.CREATE and not node_values.values and _may_plugin_create_file(node, source):
-        node.plan.notes.append(
+        node.plan.notes += (
             f"{source.path}: a plugin's task may still create the file, so its overrides are written only after the"
-            " node has been deployed"
+            " node has been deployed",
         )
         return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
     node.guard.check(source.path, decision.file_action, node_values.values, decision.target)
@@ -103,7 +103,7 @@ def add_change(
     updates_overrides = rendering is not None and rendering.is_changed(data_source)
     uploads_values = node.remote.get_values_digest(data_source) != decision.node_values.digest
     if not (uploads_values or updates_overrides or decision.file_action is not FileAction.NONE):
-        node.plan.unchanged_sources.append(data_source)
+        node.plan.unchanged_sources += (data_source,)
         return
     change = _build_document_change(node.remote, decision, updates_overrides=updates_overrides)
     with node.optional_steps.guard(Step.REPORT):
@@ -111,7 +111,7 @@ def add_change(
         if rendering is not None:
             change = replace(change, file_changes=add_provenance(change.file_changes, data_source, rendering))
     check_safety(node, decision, change)
-    node.plan.changes.append(change)
+    node.plan.changes += (change,)
 
 
 def _build_document_change(remote: RemoteNode, decision: Decision, *, updates_overrides: bool) -> DocumentChange:

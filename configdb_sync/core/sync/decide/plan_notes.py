@@ -20,7 +20,7 @@ from configdb_sync.core.sync.attribute.manual_edits import (
 )
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.options import ChangeHandling
-from configdb_sync.core.sync.plan import PlanBuilder
+from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import UnknownOriginError
 from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
@@ -33,22 +33,24 @@ def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Calla
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
     with node.optional_steps.guard(Step.WARNINGS):
         _report_node_changes(plan, node_values, get_masker)
-        plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
+        plan.notes += tuple(
+            _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
+        )
         if broken_file := node.broken_files.get(source.path):
-            plan.notes += _describe_rebuilt_file(decision, broken_file, get_masker())
+            plan.notes += tuple(_describe_rebuilt_file(decision, broken_file, get_masker()))
     if decision.undecided_leaves:
         masker = get_masker()
         keys = [masker.mask_path(path) for path in decision.undecided_leaves]
         old_values = {path: get_value(node_values.values, path) for path in decision.undecided_leaves}
         has_secret = any(masker.mask(path, value) != value for path, value in old_values.items())
-        plan.problems.append(
-            _build_unknown_origin_error(source, keys, node.id, options.environment, has_secret=has_secret)
+        plan.problems += (
+            _build_unknown_origin_error(source, keys, node.id, options.environment, has_secret=has_secret),
         )
         if has_secret:
-            plan.doubtful_secret_files.append(source.path)
+            plan.doubtful_secret_files += (source.path,)
     is_uploaded = node_values.kept_values is None
     if (node_values.values_before_edits or not is_uploaded) and options.node_changes is ChangeHandling.UNDO:
-        plan.problems.append(build_unrestored_error(source, node.id, options.environment, is_uploaded=is_uploaded))
+        plan.problems += (build_unrestored_error(source, node.id, options.environment, is_uploaded=is_uploaded),)
 
 
 def _describe_rebuilt_file(decision: Decision, file: NodeFile, masker: Masker) -> Iterator[str]:
@@ -60,17 +62,17 @@ def _describe_rebuilt_file(decision: Decision, file: NodeFile, masker: Masker) -
     yield from describe_lost_symbols(file.path, blocks, {}, masker)
 
 
-def _report_node_changes(plan: PlanBuilder, node_values: NodeValues, get_masker: Callable[[], Masker]) -> None:
+def _report_node_changes(plan: NodePlan, node_values: NodeValues, get_masker: Callable[[], Masker]) -> None:
     """Report the changes in a file that are not uploaded to ConfigDB."""
     source = node_values.source
     # A withheld upload is already reported as a problem.
     is_withheld = any(change.data_source == source.data_source for change in plan.unsafe_changes)
     if node_values.kept_values is not None and not is_withheld:
-        plan.notes.append(f"{source.path}: the changes made on the node were not uploaded")
+        plan.notes += (f"{source.path}: the changes made on the node were not uploaded",)
     for leaf in node_values.edited_leaves:
         key = get_masker().mask_path(leaf.path)
         message = f"{source.path}: {format_key(key)} was edited on the node while overridden; the edit is discarded"
-        plan.warnings.append(OverrideWarning(WarningKind.EDITED, key, message, data_source=source.data_source))
+        plan.warnings += (OverrideWarning(WarningKind.EDITED, key, message, data_source=source.data_source),)
 
 
 def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:

@@ -63,7 +63,7 @@ def check_safety(node: OpenNode, decision: Decision, change: DocumentChange) -> 
         after=f"{change.digests.values} {change.digests.target}",
     )
     if removed_keys and unsafe_change not in node.context.approved_changes:
-        node.plan.unsafe_changes.append(unsafe_change)
+        node.plan.unsafe_changes += (unsafe_change,)
         raise _build_unsafe_error(unsafe_change)
 
 
@@ -109,8 +109,8 @@ def withhold_shrunken_uploads(
         if change not in context.approved_changes or node.options.node_changes is ChangeHandling.KEEP:
             log_step(node.id, source.path, "has lost too many keys to be uploaded without approval")
             shrunken_documents[name] = withheld_values
-            plan.unsafe_changes.append(change)
-            plan.problems.append(_build_unsafe_error(change, is_upload_only=True))
+            plan.unsafe_changes += (change,)
+            plan.problems += (_build_unsafe_error(change, is_upload_only=True),)
         else:
             # The operator has approved this change, so do not track it as a manual edit.
             earlier_edits = source.values_before_edits

@@ -17,7 +17,7 @@ from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract
 from configdb_sync.core.overrides.tracking.observations import hash_key_digests
 from configdb_sync.core.sync.node_log import log_failure, log_step
 from configdb_sync.core.sync.options import Accept, RunOptions
-from configdb_sync.core.sync.plan import NodePlan, PlanBuilder
+from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.read.broken_files import rebuild_broken_files
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.context import RunContext
@@ -85,7 +85,7 @@ class OpenNode:
     remote: RemoteNode
     hierarchy: Json
     layout_notes: tuple[str, ...]
-    plan: PlanBuilder
+    plan: NodePlan
     broken_files: Mapping[str, NodeFile]
 
     @property
@@ -140,7 +140,7 @@ class OpenNode:
             except ConfigDBSyncError as error:
                 self.context.breaker.record_failure(error)
                 log_failure(self.id, path, error)
-                self.plan.problems.append(error.with_context(node=self.id, file=path, data_source=data_source))
+                self.plan.problems += (error.with_context(node=self.id, file=path, data_source=data_source),)
                 continue
             self.context.breaker.record_success()
             if result is not None:
@@ -193,7 +193,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
     if remote is None or remote.levels != levels:
         remote = context.open_remote_node(levels)
 
-    plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
+    plan = NodePlan.from_node_map(node_id, facts.fqdn, node_map)
     for path in node_map.undeclared:
         log_step(node_id, path, "ignored, because it belongs to no data source")
     node_hierarchy = read_hierarchy(snapshot, remote, plan)
@@ -208,7 +208,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
         NodeRecords(context.records.load(node_id), context.records.load_newer(node_id)),
         remote,
         record_hierarchy(node_hierarchy, snapshot, facts, plan, context.run.source.parse),
-        tuple(plan.notes),
+        plan.notes,
         plan,
         broken_files={path: file for path, file in files_on_node.items() if file is not snapshot.files[path]},
     )

@@ -12,13 +12,13 @@ from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.hierarchy import Hierarchy, UnreadFile
 from configdb_sync.basics.hiera.layers import build_variables
 from configdb_sync.basics.hiera.layouts import NodeFacts
-from configdb_sync.core.sync.plan import PlanBuilder
+from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.errors import DocumentError
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 
 
-def read_hierarchy(snapshot: NodeSnapshot, remote: RemoteNode, plan: PlanBuilder) -> Hierarchy | None:
+def read_hierarchy(snapshot: NodeSnapshot, remote: RemoteNode, plan: NodePlan) -> Hierarchy | None:
     """Return the node's Hiera hierarchy, or None if there is nothing to store.
 
     If ``hiera.yaml`` is invalid, a note is added to the plan and the previously stored hierarchy is used.
@@ -28,7 +28,7 @@ def read_hierarchy(snapshot: NodeSnapshot, remote: RemoteNode, plan: PlanBuilder
     try:
         return hierarchy.parse(snapshot.hiera_yaml)
     except DocumentError as error:
-        plan.notes.append(f"lookups ignore the node's hiera.yaml: {error.message}")
+        plan.notes += (f"lookups ignore the node's hiera.yaml: {error.message}",)
         # Keep the last known lookup order, so that overrides do not move between files.
         return hierarchy.from_json(remote.hierarchy).with_rejection(error)
 
@@ -37,7 +37,7 @@ def record_hierarchy(
     node_hierarchy: Hierarchy | None,
     snapshot: NodeSnapshot,
     facts: NodeFacts,
-    plan: PlanBuilder,
+    plan: NodePlan,
     parse: Callable[[NodeFile], HieraDocument],
 ) -> Json:
     """Return the hierarchy as JSON, including a list of its files that the sync has ignored or failed to read."""

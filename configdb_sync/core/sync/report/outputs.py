@@ -47,14 +47,6 @@ class ProblemOutput(Struct, frozen=True):
         )
 
 
-class EnvironmentChangeOutput(Struct, frozen=True):
-    """The environment and the data sources that are created in ConfigDB."""
-
-    creates_environment: bool
-    component: str
-    data_sources: list[str]
-
-
 class RunWarningOutput(Struct, frozen=True):
     """A warning about an override."""
 
@@ -131,7 +123,7 @@ class PlanOutput(Struct, frozen=True):
     unsafe_digest: str | None
     uploads: int
     writes: int
-    environment_change: EnvironmentChangeOutput
+    environment_change: EnvironmentChange
     nodes: list[NodePlanOutput]
     missing_nodes: list[str]
     warnings: list[RunWarningOutput]
@@ -146,7 +138,7 @@ class PlanOutput(Struct, frozen=True):
             unsafe_digest=plan.unsafe_digest,
             uploads=plan.uploads,
             writes=plan.writes,
-            environment_change=_convert_environment_change(plan.environment_change),
+            environment_change=plan.environment_change,
             nodes=[_convert_node_plan(node) for node in plan.nodes],
             missing_nodes=list(plan.missing_ids),
             warnings=[_convert_warning(warning) for warning in plan.warnings],
@@ -166,7 +158,7 @@ class ReportOutput(Struct, frozen=True):
     writes: int
     digest: str
     unsafe_digest: str | None
-    environment_change: EnvironmentChangeOutput
+    environment_change: EnvironmentChange
     nodes: list[NodeReportOutput]
     fatal_error: ProblemOutput | None
     unattempted_nodes: list[str]
@@ -186,7 +178,7 @@ class ReportOutput(Struct, frozen=True):
             writes=report.writes,
             digest=report.plan_digest,
             unsafe_digest=report.unsafe_digest,
-            environment_change=_convert_environment_change(report.environment_change),
+            environment_change=report.environment_change,
             nodes=[_convert_node_report(node) for node in report.nodes],
             fatal_error=None if report.fatal_error is None else ProblemOutput.from_error(report.fatal_error),
             unattempted_nodes=list(report.unattempted_nodes),
@@ -210,10 +202,6 @@ class ReportOutput(Struct, frozen=True):
 def convert_leaf_change(change: LeafChange) -> LeafChangeOutput:
     """Return the JSON form of a changed key."""
     return LeafChangeOutput(list(change.path), change.before, change.after, change.provenance or UNSET)
-
-
-def _convert_environment_change(change: EnvironmentChange) -> EnvironmentChangeOutput:
-    return EnvironmentChangeOutput(change.creates_environment, change.component, list(change.data_sources))
 
 
 def _convert_node_plan(plan: NodePlan) -> NodePlanOutput:
