@@ -17,6 +17,7 @@ from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
+from configdb_sync.cli.formats import output_option
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -31,7 +32,7 @@ from configdb_sync.cli.options import (
     show_secrets_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_data, show_masking_note
+from configdb_sync.cli.output import show_data, show_masking_note
 from configdb_sync.cli.override_flags import dry_run_option, with_sync
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.configdb.client import typed

@@ -12,9 +12,10 @@ from configdb_sync.api.admin.doctor import DISCOVERY_TIMEOUT_SECONDS, run_checks
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS
+from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.options import SETTING_OPTIONS, env_option, selection_options, with_session
-from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
+from configdb_sync.cli.output import show_message
 from configdb_sync.operations.doctor.results import HealthCheck
 from configdb_sync.operations.doctor.settings import SettingInfo, list_settings
 

@@ -24,8 +24,10 @@ from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.private_files import write_file_atomically
 from configdb_sync.basics.common.redaction import locate_exception
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.cli.formats import format_json
 from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
-from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
+from configdb_sync.cli.output import show_escaped_lines
+from configdb_sync.cli.progress import create_progress
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report.formats import build_output, detect_format, render_result
 from configdb_sync.core.sync.report.outcome import Report

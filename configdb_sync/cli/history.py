@@ -37,10 +37,7 @@ from configdb_sync.cli.options import (
     reason_option,
     with_session,
 )
-from configdb_sync.cli.override_flags import (
-    WRITE_SETTINGS,
-    with_sync,
-)
+from configdb_sync.cli.override_flags import WRITE_SETTINGS, with_sync
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.cli.tables import TableOutput, table_options
 from configdb_sync.errors import SettingsError

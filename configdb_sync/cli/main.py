@@ -14,7 +14,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.jsonvalues import is_valid_unicode
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.package import __version__
-from configdb_sync.cli import output, shell
+from configdb_sync.cli import output, shell, streams
 from configdb_sync.cli.help import SETTINGS_REFERENCE, CommandTable, LazyGroup
 from configdb_sync.errors import ConfigDBSyncError
 
@@ -70,7 +70,7 @@ def cli() -> None:
 
 def main(arguments: list[str] | None = None) -> None:
     """Run a command and exit with its exit code. An error is printed on standard error."""
-    output.guard_standard_streams()
+    streams.guard_standard_streams()
     logging.basicConfig(level=logging.WARNING, format="%(levelname)s %(name)s: %(message)s")
     try:
         exit_code: Any = cli.main(

@@ -18,6 +18,7 @@ from configdb_sync.basics.common.names import Note, format_level_path, format_na
 from configdb_sync.basics.common.wording import format_count, format_problems
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli import execution
+from configdb_sync.cli.formats import output_option, show_json, show_json_with_hints
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -31,16 +32,7 @@ from configdb_sync.cli.options import (
     with_environment,
     yes_option,
 )
-from configdb_sync.cli.output import (
-    ask_for_confirmation,
-    create_progress,
-    output_option,
-    show_escaped_lines,
-    show_json,
-    show_json_with_hints,
-    show_lines,
-    show_masking_note,
-)
+from configdb_sync.cli.output import ask_for_confirmation, show_escaped_lines, show_lines, show_masking_note
 from configdb_sync.cli.override_flags import WRITE_SETTINGS, dry_run_option, with_sync
 from configdb_sync.cli.override_output import (
     format_override_status,
@@ -48,6 +40,7 @@ from configdb_sync.cli.override_output import (
     show_change_and_sync,
     show_errors_or_next_step,
 )
+from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.results import OverrideOutput
 from configdb_sync.core.sync.cleanup.removed_nodes import ForgetResult, RemovedNode

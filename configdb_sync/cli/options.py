@@ -16,7 +16,7 @@ import click
 
 from configdb_sync.api.wiring.session import Session, open_session
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.basics.common.private_files import read_text_file
+from configdb_sync.basics.common.private_files import read_text_file, write_file_atomically
 from configdb_sync.basics.common.times import DURATION_EXAMPLES, match_duration
 from configdb_sync.basics.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
 from configdb_sync.basics.settings.parsers import format_setting
@@ -335,6 +335,17 @@ def read_secret(path: Path, description: str, hint: str, *, private: bool = Fals
 def read_value_file(path: Path) -> str:
     """Read the file given with ``--value-file``. Raises ``SettingsError`` if it cannot be read."""
     return read_secret(path, "the value file", "give --value-file the path of a file, or - for standard input")
+
+
+def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
+    """Write an output file atomically.
+
+    Raises ``SettingsError`` on failure. The error mentions ``flag``, the option that specified the path.
+    """
+    try:
+        write_file_atomically(path.absolute(), text, mode)
+    except OSError as error:
+        raise SettingsError(f"cannot write {path}: {error.strerror}", hint=f"give another file with {flag}") from error
 
 
 def check_bare_key(text: str) -> str:

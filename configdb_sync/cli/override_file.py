@@ -15,6 +15,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.options import (
     file_option,
@@ -24,15 +25,9 @@ from configdb_sync.cli.options import (
     show_secrets_option,
     target_option,
     with_environment,
-)
-from configdb_sync.cli.output import (
-    output_option,
-    show_json_with_hints,
-    show_message,
-    show_note,
-    show_notes,
     write_output_file,
 )
+from configdb_sync.cli.output import show_message, show_note, show_notes
 from configdb_sync.cli.override_flags import (
     READ_SETTINGS,
     RULE_SETTINGS,

@@ -16,6 +16,7 @@ from configdb_sync.basics.common.names import format_level_path, sanitize_line
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key, format_option_key
 from configdb_sync.basics.hiera.lookup import MergeStrategy
+from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -28,16 +29,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import (
-    output_option,
-    show_data,
-    show_escaped_lines,
-    show_json_with_hints,
-    show_lines,
-    show_masking_note,
-    show_note,
-    show_notes,
-)
+from configdb_sync.cli.output import show_data, show_escaped_lines, show_lines, show_masking_note, show_note, show_notes
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import guess_option_key, parse_key

@@ -17,6 +17,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.cli import execution
 from configdb_sync.cli.execution import ResultWriter, StageTask
+from configdb_sync.cli.formats import output_option
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
@@ -26,7 +27,8 @@ from configdb_sync.cli.options import (
     with_environment,
     with_session,
 )
-from configdb_sync.cli.output import create_progress, output_option, show_message, show_note
+from configdb_sync.cli.output import show_message, show_note
+from configdb_sync.cli.progress import create_progress
 from configdb_sync.core.sync.report.outcome import get_plan_exit_code
 from configdb_sync.core.sync.report.outputs import PlanOutput, ReportOutput
 from configdb_sync.errors import SettingsError

@@ -15,8 +15,8 @@ import click
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.cli.formats import FormatOption
 from configdb_sync.cli.main import cli
-from configdb_sync.cli.output import FormatOption
 
 
 def build_schema() -> dict[str, Any]:

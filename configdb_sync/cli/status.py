@@ -23,8 +23,9 @@ from configdb_sync.cli.options import (
     env_option,
     file_option,
     with_session,
+    write_output_file,
 )
-from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
+from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.operations.findings.model import (
     DIFFERING_FILE_KINDS,

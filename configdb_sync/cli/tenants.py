@@ -20,9 +20,10 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
+from configdb_sync.cli.formats import F, output_option, show_json
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
-from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message, show_note
+from configdb_sync.cli.output import show_error, show_message, show_note
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.errors import ConfigDBError

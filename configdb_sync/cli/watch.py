@@ -19,27 +19,17 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.basics.common.wording import format_count, group_by_line
-from configdb_sync.cli.help import (
-    command,
-    is_quiet,
-    replace_parameter_names,
-    set_hint_environment,
-)
+from configdb_sync.cli.help import command, is_quiet, replace_parameter_names, set_hint_environment
 from configdb_sync.cli.options import (
     SYNC_SETTINGS,
     env_option,
     file_option,
     target_option,
     with_session,
-)
-from configdb_sync.cli.output import (
-    SHORT_RUN_ID_LENGTH,
-    create_progress,
-    set_log_run_id,
-    show_error,
-    show_lines,
     write_output_file,
 )
+from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, set_log_run_id, show_error, show_lines
+from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.cli import output
+from configdb_sync.cli import progress, streams
 from configdb_sync.cli.main import main
 from tests.support import processes
 from tests.support.command_line import CommandLine
@@ -32,7 +32,7 @@ def source_options(cli: CommandLine, tmp_path: Path) -> tuple[object, ...]:
 def test_quiet_hides_progress_and_notes_but_not_results_or_errors(
     cli: CommandLine, source_options: tuple[object, ...], tmp_path: Path, flag: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(output, "PROGRESS_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(progress, "PROGRESS_INTERVAL_SECONDS", 0)
     result = cli("sync", *source_options)
     assert "11 of 11 nodes done" in result.err
     for words in ((flag, "plan", *source_options), ("plan", *source_options, flag), ("plan", flag, *source_options)):
@@ -132,7 +132,7 @@ def test_progress_is_flushed_line_by_line(*, unbuffered: bool) -> None:
     stream = io.TextIOWrapper(
         os.fdopen(writer_fd, "wb", 0 if unbuffered else -1), write_through=unbuffered, line_buffering=not unbuffered
     )
-    with stream, output._guard_stream(stream, duplicate_fd, raise_errors=False) as guarded_stream:
+    with stream, streams._guard_stream(stream, duplicate_fd, raise_errors=False) as guarded_stream:
         print("1 of 2 nodes done", file=guarded_stream)
         assert select.select([reader_fd], [], [], 5)[0]
         assert os.read(reader_fd, 100) == b"1 of 2 nodes done\n"

@@ -13,6 +13,7 @@ from configdb_sync.api.admin.hiera_backend import BackendRemoval, remove_hiera_b
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
@@ -22,7 +23,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
+from configdb_sync.cli.output import show_message
 
 
 class BackendRemovalReport(msgspec.Struct):

@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.api.status import export_status
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.cli import deploy, output
+from configdb_sync.cli import deploy_progress, output
 from tests.core.deploy.conftest import NEW_PASSWORD, NOVA, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
 
 pytestmark = pytest.mark.slow
@@ -70,7 +70,7 @@ def test_noop_output_has_no_secret(fuel: FuelCloud, output_format: str) -> None:
 @pytest.mark.long
 def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
-    monkeypatch.setattr(deploy, "can_show_bar", lambda: True)
+    monkeypatch.setattr(deploy_progress, "can_show_bar", lambda: True)
     monkeypatch.setenv("FORCE_COLOR", "1")
     monkeypatch.setenv("TERM", "xterm")
     result = fuel.cloud.cli("deploy", "--yes")
