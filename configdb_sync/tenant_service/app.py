@@ -42,7 +42,7 @@ from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_err
 from configdb_sync.tenant_service.messages import list_masked_values, mask_free_text, respond
 from configdb_sync.tenant_service.parameters import convert_query, find_repeatable_fields
 from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails
-from configdb_sync.tenant_service.routes import DATA_SOURCE_PATH, ROUTER
+from configdb_sync.tenant_service.routes import ROUTER
 from configdb_sync.tenant_service.routing import OPENAPI_PATH, VERSION_PATH, Match, Request, Route
 from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants import usage
@@ -55,11 +55,6 @@ log = logging.getLogger(__name__)
 
 ANONYMOUS_ENTRIES_PER_MINUTE = 10
 ANONYMOUS_ENTRIES_BURST = 100
-_OVERRIDE_ADVICE = (
-    "To override settings, PUT rules to /environments/<env>/rules/<name>, or PUT a raw overrides document to the"
-    " ConfigDB API"
-)
-"""The advice for clients of releases up to 0.1.4, which accepted overrides at the URL of a data source."""
 
 
 def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
@@ -225,8 +220,6 @@ class TenantsApplication:
             error = build_method_error(method, routes)
             if self.public:
                 raise http_error(405, f"{error.message}; tenants are read-only, so ask an operator", *error.headers)
-            if (method, match.template) == ("PUT", DATA_SOURCE_PATH):
-                raise http_error(405, f"{error.message}. {_OVERRIDE_ADVICE}", *error.headers)
             raise error
         return routes[method]
 

@@ -441,7 +441,7 @@ class ConfigDBClient:
                 result.
 
         Returns:
-            The revision, or None if the server does not provide it (for example, tuning-box or configdb-sync 0.1.0).
+            The revision, or None if the environment does not exist or the server, such as tuning-box, has no revisions.
         """
         if not self.keeps_versions:
             return None

@@ -146,12 +146,9 @@ class Revision(msgspec.Struct, frozen=True):
 
 
 class DefinitionRevisions(msgspec.Struct, frozen=True):
-    """The revision of each data source that has documents, keyed by definition ID.
+    """The revision of each data source that has documents, keyed by definition ID."""
 
-    ``definitions`` is None if the server runs configdb-sync 0.1.1 or earlier.
-    """
-
-    definitions: dict[int, str] | None = None
+    definitions: dict[int, str]
 
 
 class OverrideSummary(msgspec.Struct, frozen=True):
