@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import random
 import secrets
 import time
 import uuid
@@ -11,14 +9,6 @@ from datetime import UTC, datetime, timedelta
 from typing import Protocol
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-
-_UUID_VERSION_MASK, _UUID_VERSION_4 = 0xF << 76 | 0b11 << 62, 4 << 76 | 0b10 << 62
-"""The version and variant bits of a UUID (RFC 9562, 5.4)."""
-
-# Use a private generator. If other code seeded the global generator, IDs would repeat, and one database commit could be
-# mistaken for another.
-_id_random = random.Random()  # noqa: S311  # the IDs are not secret
-os.register_at_fork(after_in_child=_id_random.seed)
 
 
 class Clock(Protocol):
@@ -62,14 +52,12 @@ def from_microseconds(microseconds: int) -> datetime:
 
 def generate_run_id() -> str:
     """Return a new run ID."""
-    return f"req-{uuid.uuid4()}"
+    return generate_request_id()
 
 
 def generate_request_id() -> str:
-    """Return a new request ID in the format of a run ID. It is unique, but not suitable as a secret."""
-    # uuid4() reads the system's random source, which takes as long as a database lookup.
-    digits = f"{_id_random.getrandbits(128) & ~_UUID_VERSION_MASK | _UUID_VERSION_4:032x}"
-    return f"req-{digits[:8]}-{digits[8:12]}-{digits[12:16]}-{digits[16:20]}-{digits[20:]}"
+    """Return a new request ID, in OpenStack's format."""
+    return f"req-{uuid.uuid4()}"
 
 
 def generate_message_id() -> str:

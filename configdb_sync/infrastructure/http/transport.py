@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import io
-import sys
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
-from urllib.parse import unquote_to_bytes
 
 
 @dataclass(frozen=True)
@@ -77,55 +74,14 @@ class InProcessTransport:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``. Exceptions from the application propagate."""
-        response_heads: list[tuple[str, list[tuple[str, str]]]] = []
-        body_parts: list[bytes] = []
+        # Imported late, because Werkzeug is slow to load and only the embedded server needs it.
+        from werkzeug.test import create_environ, run_wsgi_app
 
-        def start_response(status: str, headers: list[tuple[str, str]], exc_info: Any = None) -> Callable[[bytes], Any]:
-            if exc_info is not None and response_heads:
-                response_heads.clear()
-            response_heads.append((status, headers))
-            return body_parts.append
-
-        chunks = self._application(_build_environ(request), start_response)
-        try:
-            body_parts.extend(chunks)
-        finally:
-            close = getattr(chunks, "close", None)
-            if close is not None:
-                close()
-        status, headers = response_heads[-1]
-        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(body_parts))
+        environ = create_environ(request.path, method=request.method, headers=dict(request.headers), data=request.body)
+        chunks, status, headers = run_wsgi_app(self._application, environ, buffered=True)
+        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(chunks))
 
     def close(self) -> None:
         """Shut down the application and its database connections."""
         if self._shutdown is not None:
             self._shutdown()
-
-
-def _build_environ(request: HttpRequest) -> dict[str, Any]:
-    path, _, query = request.path.partition("?")
-    body = request.body or b""
-    environ: dict[str, Any] = {
-        "REQUEST_METHOD": request.method,
-        "SCRIPT_NAME": "",
-        "PATH_INFO": unquote_to_bytes(path).decode("latin-1"),
-        "REQUEST_URI": request.path,
-        "RAW_URI": request.path,
-        "QUERY_STRING": query,
-        "SERVER_NAME": "embedded",
-        "SERVER_PORT": "80",
-        "SERVER_PROTOCOL": "HTTP/1.1",
-        "REMOTE_ADDR": "127.0.0.1",
-        "CONTENT_LENGTH": str(len(body)),
-        "wsgi.version": (1, 0),
-        "wsgi.url_scheme": "http",
-        "wsgi.input": io.BytesIO(body),
-        "wsgi.errors": sys.stderr,
-        "wsgi.multithread": True,
-        "wsgi.multiprocess": True,
-        "wsgi.run_once": False,
-    }
-    for name, value in request.headers.items():
-        key = name.upper().replace("-", "_")
-        environ[key if key == "CONTENT_TYPE" else f"HTTP_{key}"] = value
-    return environ
