@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
+from http.client import HTTPException
 from pathlib import Path
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.tls_errors import describe_cause
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress
@@ -167,8 +169,8 @@ def _check_raw_target(listener: ListenAddress, transport: TransportOptions) -> N
     try:
         tls = transport.certificate is not None
         problem = find_proxy_problem(listener.host, listener.port, tls=tls, check_proxy=False)
-    except OSError as error:
-        problem = f"cannot connect to {listener.format()}: {error}"
+    except (OSError, HTTPException) as error:
+        problem = f"cannot connect to {listener.format()}: {describe_cause(error)}"
     if problem is not None:
         raise ConfigDBSyncError(
             f"the service failed its self-check: {problem}",

@@ -5,15 +5,16 @@ The test requests do not need a token. They cannot change any data, even if a pr
 
 from __future__ import annotations
 
-import contextlib
-import socket
+import http.client
 import ssl
+from contextlib import closing
 from dataclasses import dataclass
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote
 
 from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH
+from configdb_sync.basics.common.tls_errors import describe_cause
+from configdb_sync.basics.common.urls import get_host, redact_url, split_base_url
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.http.urls import redact_url
 
 _MAX_RESPONSE_BYTES = 65536
 _TIMEOUT_SECONDS = 10.0
@@ -27,44 +28,37 @@ _COMPRESSION_PROBLEM = (
 
 @dataclass(frozen=True)
 class Probe:
-    """A test request, its expected HTTP status codes, and the message to report if the status is unexpected."""
+    """A test request, its expected HTTP status, and the message to report if the status is unexpected."""
 
     target: str
-    statuses: frozenset[int]
+    status: int
     diagnosis: str
 
 
 _PROBES = (
-    Probe("/v1.0/%2F", frozenset({400}), "a server or proxy decodes the path"),
-    Probe(
-        "/v1.0/a%2Fb", frozenset({400}), "a server or proxy decodes the path, so the request would reach another tenant"
-    ),
-    Probe("/v1.0/%2E%2E/healthz", frozenset({404}), "a server or proxy resolves '..' in the path"),
-    Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves '..' in the path"),
-    Probe("//healthz", frozenset({404}), "a server or proxy merges slashes"),
-    Probe("/v1.0//healthz", frozenset({400}), "a server or proxy merges slashes"),
-    Probe(
-        _LONGEST_TARGET, frozenset({400}), "a server or proxy rejects long URLs, such as one with two long tenant IDs"
-    ),
+    Probe("/v1.0/%2F", 400, "a server or proxy decodes the path"),
+    Probe("/v1.0/a%2Fb", 400, "a server or proxy decodes the path, so the request would reach another tenant"),
+    Probe("/v1.0/%2E%2E/healthz", 404, "a server or proxy resolves '..' in the path"),
+    Probe("/v1.0/../healthz", 404, "a server or proxy resolves '..' in the path"),
+    Probe("//healthz", 404, "a server or proxy merges slashes"),
+    Probe("/v1.0//healthz", 400, "a server or proxy merges slashes"),
+    Probe(_LONGEST_TARGET, 400, "a server or proxy rejects long URLs, such as one with two long tenant IDs"),
 )
 
 
 def check_service_url(url: str) -> None:
     """Raise ``SettingsError`` if the service is unreachable, or if a proxy modifies its requests or responses."""
-    try:
-        url_parts = urlsplit(url)
-        port = url_parts.port
-    except ValueError:
-        url_parts, port = urlsplit(""), None
-    if url_parts.scheme not in {"http", "https"} or not url_parts.hostname or url_parts.path.strip("/"):
+    url_parts = split_base_url(url)
+    if url_parts is None or url_parts.path.strip("/"):
         raise SettingsError(
             f"{redact_url(url)!r} is not the URL of a service", hint="use the form http(s)://HOST[:PORT]"
         )
     tls = url_parts.scheme == "https"
     try:
-        problem = find_proxy_problem(url_parts.hostname, port or (443 if tls else 80), tls=tls)
-    except OSError as error:
-        raise SettingsError(f"cannot connect to {redact_url(url)}: {error}", hint="check the address") from None
+        problem = find_proxy_problem(get_host(url), url_parts.port or (443 if tls else 80), tls=tls)
+    except (OSError, UnicodeError, http.client.HTTPException) as error:
+        cause = describe_cause(error)
+        raise SettingsError(f"cannot connect to {redact_url(url)}: {cause}", hint="check the address") from None
     if problem is not None:
         raise SettingsError(problem, hint="see docs/how-to/services.md for working proxy settings")
 
@@ -73,48 +67,34 @@ def find_proxy_problem(host: str, port: int, *, tls: bool, check_proxy: bool = T
     """Send the test requests, and return a description of the first problem, or None if all of them pass.
 
     The service passes ``check_proxy=False`` to test itself at startup. This sends only the first request, which checks
-    that percent-encoded paths reach the application unchanged. Raises ``OSError`` if the service is unreachable.
+    that percent-encoded paths reach the application unchanged. Raises ``OSError`` or ``HTTPException`` if no HTTP
+    response arrives.
     """
     for probe in _PROBES if check_proxy else _PROBES[:1]:
-        status_line, headers, body = _send_request(host, port, probe.target, tls=tls)
-        if b"content-encoding:" in headers:
+        response, body = _send_request(host, port, probe.target, tls=tls)
+        if "Content-Encoding" in response.headers:
             return _COMPRESSION_PROBLEM
-        has_expected_status = any(status_line.startswith(f"HTTP/1.1 {status}") for status in probe.statuses)
-        if has_expected_status and b'"request_id"' in body and b"x-openstack-request-id:" in headers:
+        if response.status == probe.status and b'"request_id"' in body and "X-OpenStack-Request-ID" in response.headers:
             continue
-        expected_statuses = "/".join(map(str, sorted(probe.statuses)))
         target = probe.target if len(probe.target) < 80 else f"{probe.target[:40]}... ({len(probe.target)} characters)"
-        return f"GET {target} returned {status_line!r} instead of the service's {expected_statuses}: {probe.diagnosis}"
+        status = f"{response.status} {response.reason[:60]}"
+        return f"GET {target} returned {status!r} instead of the service's {probe.status}: {probe.diagnosis}"
     if not check_proxy:
         return None
     # This response is large enough for a proxy to compress it.
-    _, headers, _ = _send_request(host, port, "/openapi.json", tls=tls)
-    return _COMPRESSION_PROBLEM if b"content-encoding:" in headers else None
+    response, _ = _send_request(host, port, "/openapi.json", tls=tls)
+    return _COMPRESSION_PROBLEM if "Content-Encoding" in response.headers else None
 
 
-def _send_request(host: str, port: int, target: str, *, tls: bool) -> tuple[str, bytes, bytes]:
-    """Send a GET, and return the response's status line, its headers in lowercase, and its body."""
-    lines = [f"GET {target} HTTP/1.1", f"Host: {host}", "Accept-Encoding: gzip", "Connection: close", "", ""]
-    request = "\r\n".join(lines).encode("ascii")
-    with socket.create_connection((host, port), _TIMEOUT_SECONDS) as plain_socket:
-        if not tls:
-            response = _send_and_receive(plain_socket, request)
-        else:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-            context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE  # No secrets are sent.
-            with context.wrap_socket(plain_socket, server_hostname=host) as connection:
-                response = _send_and_receive(connection, request)
-    head, _, body = response.partition(b"\r\n\r\n")
-    status_line, _, headers = head.partition(b"\r\n")
-    return status_line.decode("latin-1")[:80], headers.lower(), body
-
-
-def _send_and_receive(connection: socket.socket, request: bytes) -> bytes:
-    connection.sendall(request)
-    response = b""
-    # Some servers close the connection without a TLS shutdown. Use the data received so far.
-    with contextlib.suppress(ssl.SSLEOFError):
-        while len(response) < _MAX_RESPONSE_BYTES and (chunk := connection.recv(_MAX_RESPONSE_BYTES)):
-            response += chunk
-    return response
+def _send_request(host: str, port: int, target: str, *, tls: bool) -> tuple[http.client.HTTPResponse, bytes]:
+    """Send a GET, and return the response and its body. Unlike requests, http.client sends the target unchanged."""
+    connection = http.client.HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)
+    if tls:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE  # No secrets are sent.
+        connection = http.client.HTTPSConnection(host, port, timeout=_TIMEOUT_SECONDS, context=context)
+    with closing(connection):
+        connection.request("GET", target, headers={"Accept-Encoding": "gzip", "Connection": "close"})
+        with connection.getresponse() as response:
+            return response, response.read(_MAX_RESPONSE_BYTES)

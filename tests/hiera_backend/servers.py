@@ -12,8 +12,8 @@ from typing import Any
 from requests import Response, request
 from werkzeug.serving import make_server
 
+from configdb_sync.basics.common.urls import strip_cache_buster
 from configdb_sync.configdb.server.app import create_app
-from configdb_sync.infrastructure.http.urls import strip_cache_buster
 from configdb_sync.infrastructure.web.access import OpenAccess
 
 ASTUTE = {"debug": False, "nova": {"workers": 4, "password": "CANARY"}, "uid": "1"}

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from configdb_sync.infrastructure.http.urls import strip_cache_buster
+from configdb_sync.basics.common.urls import strip_cache_buster
 
 Script = Callable[[socket.socket], None] | bytes
 

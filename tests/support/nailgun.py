@@ -29,12 +29,12 @@ import yaml
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request, Response
 
+from configdb_sync.basics.common.urls import strip_cache_buster
 from configdb_sync.fuel.nailgun import connect
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.tokens import FixedToken
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
-from configdb_sync.infrastructure.http.urls import strip_cache_buster
 from tests.support.fixtures import YAML_LOADER, require_data
 from tests.support.keystone import EXISTING_TOKEN, PASSWORD, PROJECT, USER, StubKeystone
 from tests.support.transactions import STAGE_TASKS, Reply, StoredTransaction, TransactionEngine

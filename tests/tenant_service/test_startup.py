@@ -61,7 +61,6 @@ def serve_once(response: bytes) -> Iterator[int]:
         b"HTTP/1.1 404 Not Found\r\n\r\n",
         b"HTTP/1.1 400 Bad Request\r\n\r\n<html>nginx</html>",
         b"HTTP/1.1 200 OK\r\n\r\n{}",
-        b"",
     ],
 )
 def test_check_command_fails_unless_the_service_rejects_an_encoded_slash(response: bytes) -> None:
@@ -70,6 +69,14 @@ def test_check_command_fails_unless_the_service_rejects_an_encoded_slash(respons
         result = run_cli_command("tenant", "check", f"http://127.0.0.1:{port}")
     assert result.code == ExitCode.USAGE
     assert "/v1.0/%2F" in result.err
+
+
+@pytest.mark.parametrize(("response", "cause"), [(b"", "closed connection"), (b"SSH-2.0\r\n", "not HTTP")])
+def test_check_command_fails_without_an_http_response(response: bytes, cause: str) -> None:
+    with serve_once(response) as port:
+        result = run_cli_command("tenant", "check", f"http://127.0.0.1:{port}")
+    assert result.code == ExitCode.USAGE
+    assert cause in " ".join(result.err.split())
 
 
 @pytest.mark.parametrize("url", ["example.com", "http://", "http://host:port", "http://[", "http://host/path"])

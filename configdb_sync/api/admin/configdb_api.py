@@ -13,9 +13,9 @@ from configdb_sync.api.admin.status_page import PageSetup, relink_status_page
 from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
+from configdb_sync.basics.common.urls import redact_url
 from configdb_sync.configdb.client.connect import CATALOG
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.infrastructure.http.urls import redact_url
 from configdb_sync.infrastructure.keystone.registration import Registration, list_endpoint_urls, unregister
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.services.presets import (

@@ -14,11 +14,11 @@ from contextlib import suppress
 from ipaddress import IPv6Address
 from pathlib import Path
 from typing import Any, TypeVar
-from urllib.parse import urlsplit
 
 from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.basics.common.times import match_duration
+from configdb_sync.basics.common.urls import split_base_url
 from configdb_sync.errors import SettingsError
 
 T = TypeVar("T")
@@ -103,15 +103,9 @@ def parse_path(value: Any) -> Path:
 def parse_url(value: Any) -> str:
     """Parse an HTTP or HTTPS URL, and strip trailing slashes."""
     url = parse_string(value)
-    try:
-        parts = urlsplit(url)
-        host, _ = parts.hostname, parts.port  # Reading the port validates it.
-    except ValueError:
-        raise ValueError(_URL_HINT) from None
-    if "@" in url:  # Check the whole URL, because a password that contains a slash is parsed as part of the path.
+    if "@" in url:
         raise ValueError(f"{_URL_HINT}, without credentials, which have separate settings")
-    has_invalid_characters = not url.isascii() or set(url) & set(' "<>\\^`{|}')
-    if has_invalid_characters or parts.scheme not in {"http", "https"} or not host or "?" in url or "#" in url:
+    if split_base_url(url) is None or not url.isascii() or set(url) & set(' "<>\\^`{|}'):
         raise ValueError(f"{_URL_HINT}, without a query or fragment")
     return url.rstrip("/")
 

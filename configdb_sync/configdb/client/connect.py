@@ -8,12 +8,14 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from configdb_sync.basics.common import urls
 from configdb_sync.configdb.client import api_paths
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connection import SerializingTransport
 from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.errors import NotFoundError, SettingsError, UnexpectedResponseError
-from configdb_sync.infrastructure.http import tokens, urls
+from configdb_sync.infrastructure.http import tokens
+from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.session import ApiSession, RetryPolicy, Timing
 from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
 from configdb_sync.infrastructure.http.trust import Trust
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
 
 CATALOG = "catalog"
 
-CONFIGDB = urls.Peer(
+CONFIGDB = Peer(
     "ConfigDB",
     example_url="https://host:port/path, without a query or fragment",
     credentials_hint="pass a token with --configdb-token-file FILE, or set Keystone credentials if the server uses"

@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import TypeVar
 from urllib.parse import urlencode, urlsplit
 
+from configdb_sync.basics.common import urls
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.errors import (
@@ -46,14 +47,15 @@ from configdb_sync.fuel.nailgun.model import (
 )
 from configdb_sync.fuel.nailgun.node_list import READY
 from configdb_sync.fuel.nailgun.transactions import TaskDefinition, TaskRun, TaskStatus, Transaction
-from configdb_sync.infrastructure.http import json_bodies, urls
+from configdb_sync.infrastructure.http import json_bodies
+from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme
 from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import HttpResponse, Transport
 
 T = TypeVar("T")
 
-NAILGUN = urls.Peer(
+NAILGUN = Peer(
     "Nailgun",
     example_url="https://<master>:8443 or http://<master>:8000",
     credentials_hint="set the credentials in the OS_* variables",
@@ -660,7 +662,7 @@ class NailgunClient:
             raise AccessError(
                 f"Nailgun {base_url} requires authentication, but no credentials are set", hint=_LOGIN_HINT
             )
-        if base_url.startswith("http:") and not urls.is_loopback(base_url):
+        if base_url.startswith("http:") and not urls.is_loopback_host(urls.get_host(base_url)):
             _LOG.warning(
                 "Nailgun %s does not use TLS, so the token is sent in plain text; use https://<master>:8443", base_url
             )

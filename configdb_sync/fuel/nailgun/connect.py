@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from configdb_sync.basics.common.urls import get_host
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nailgun.client import NAILGUN, NailgunClient
 from configdb_sync.infrastructure.http.connections import HttpTransport
@@ -15,7 +16,6 @@ from configdb_sync.infrastructure.http.timeout_breaker import TimeoutBreaker
 from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
 from configdb_sync.infrastructure.http.trust import Trust, is_server_certificate
-from configdb_sync.infrastructure.http.urls import get_host
 from configdb_sync.infrastructure.keystone.clouds import get_master_defaults
 
 MASTER_CERTIFICATE = Path("/var/lib/fuel/keys/master/nginx/nginx.crt")

@@ -6,11 +6,11 @@ environment, and identifies it by its title.
 
 from __future__ import annotations
 
+from configdb_sync.basics.common.urls import get_host, is_loopback_host
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.settings.loader import ENABLED_KEY, Settings
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import PluginLink
-from configdb_sync.infrastructure.http.urls import get_host, is_loopback
 
 TITLE = "ConfigDB synchronization"
 DESCRIPTION = "Sync status of the nodes and ConfigDB, overrides and recent runs"
@@ -29,7 +29,7 @@ def get_page_url(settings: Settings) -> str | None:
         host = get_host(settings.nailgun or "")
     url = f"https://{host}:{port}"
     is_served = options.get(ENABLED_KEY) and options.get("tls_cert")
-    return url if is_served and host and port != "0" and not is_loopback(url) else None
+    return url if is_served and host and port != "0" and not is_loopback_host(get_host(url)) else None
 
 
 def build_page_url(base_url: str, env: int) -> str:

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from configdb_sync.basics.common.urls import get_host
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, decode_yaml, load_yaml
 from configdb_sync.basics.settings import parsers
 from configdb_sync.basics.settings.loader import PARSERS, Settings, SettingsLayer
@@ -28,7 +29,6 @@ from configdb_sync.basics.settings.parsers import (
     parse_string,
 )
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.http.urls import get_host
 from configdb_sync.infrastructure.keystone.clouds import FUEL_CLIENT_FILE, get_master_defaults
 
 PLUGIN_NAME = "configdb-sync"

@@ -17,7 +17,7 @@ from requests.adapters import HTTPAdapter
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 
-from configdb_sync.infrastructure.http.urls import REDIRECT_STATUSES, get_https_origin, redact_url
+from configdb_sync.basics.common.urls import REDIRECT_STATUSES, get_https_origin, redact_url
 
 if TYPE_CHECKING:
     import socket

@@ -12,9 +12,8 @@ from pathlib import Path
 import requests
 import urllib3
 
-from configdb_sync.basics.common import tls_errors
+from configdb_sync.basics.common import tls_errors, urls
 from configdb_sync.errors import ConnectionLostError, TLSError, UnexpectedResponseError
-from configdb_sync.infrastructure.http import urls
 from configdb_sync.infrastructure.http.adapters import DeadlineAdapter, TlsRedirectAdapter, UnsafeRedirectError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, TransferLimits
 
@@ -54,14 +53,16 @@ class HttpTransport:
         self._session = requests.Session()
         self._session.cookies.set_policy(http.cookiejar.DefaultCookiePolicy(allowed_domains=[]))
         adapter_class = (
-            TlsRedirectAdapter if upgrade_to_tls and not urls.is_loopback(self._base_url) else DeadlineAdapter
+            TlsRedirectAdapter
+            if upgrade_to_tls and not urls.is_loopback_host(urls.get_host(self._base_url))
+            else DeadlineAdapter
         )
         adapter = adapter_class(self._limits.total, workers, ignore_hostname=ignore_hostname and ca_file is not None)
         self._session.mount("http://", adapter)
         self._session.mount("https://", adapter)
         verify: bool | str = str(ca_file) if ca_file is not None else not insecure
         self._send_options = self._session.merge_environment_settings(self._base_url, {}, True, verify, None)
-        if urls.is_loopback(self._base_url):
+        if urls.is_loopback_host(urls.get_host(self._base_url)):
             self._send_options["proxies"] = {}
         if insecure and ca_file is None:
             self._send_options["verify"] = False

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import ipaddress
 from dataclasses import dataclass
 
+from configdb_sync.basics.common.urls import is_loopback_host
 from configdb_sync.errors import SettingsError
 
 
@@ -39,11 +39,3 @@ def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
             hint="for example, use 127.0.0.1:8082 or [::1]:8082; port 0 picks a free port",
         )
     return ListenAddress(host, int(port))
-
-
-def is_loopback_host(host: str) -> bool:
-    """Return whether a host is ``localhost`` or a loopback address."""
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"

@@ -12,9 +12,10 @@ from email.utils import parsedate_to_datetime
 from typing import TypeVar
 
 from configdb_sync import errors
-from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common import jsonvalues, urls
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.infrastructure.http import json_bodies, urls
+from configdb_sync.infrastructure.http import json_bodies
+from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport
 
@@ -163,7 +164,7 @@ class ApiSession:
     def __init__(
         self,
         transport: Transport,
-        peer: urls.Peer,
+        peer: Peer,
         token: TokenSource | None = None,
         *,
         load_keystone_session: Callable[[], TokenSource] | None = None,

@@ -18,7 +18,7 @@ from keystoneauth1 import discover, exceptions, loading, session
 from keystoneauth1.identity import generic
 from keystoneauth1.identity.base import BaseIdentityPlugin
 
-from configdb_sync.basics.common import tls_errors
+from configdb_sync.basics.common import tls_errors, urls
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.errors import (
     AccessError,
@@ -27,7 +27,6 @@ from configdb_sync.errors import (
     UnavailableError,
     UnexpectedResponseError,
 )
-from configdb_sync.infrastructure.http import urls
 from configdb_sync.infrastructure.http.adapters import TlsRedirectAdapter, UnsafeRedirectError
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone import clouds

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from configdb_sync.basics.common.private_files import has_trusted_owner
+from configdb_sync.basics.common.urls import get_host
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_yaml
 from configdb_sync.basics.settings import parsers
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.http.urls import get_host
 
 SERVICE_TYPE = "config"
 """ConfigDB's type in Keystone's service catalog."""

@@ -10,8 +10,8 @@ from keystoneauth1.exceptions import Unauthorized
 from keystoneauth1.identity import v3
 from keystoneauth1.plugin import AUTH_INTERFACE
 
+from configdb_sync.basics.common import urls
 from configdb_sync.errors import AccessError, SettingsError, UnexpectedResponseError
-from configdb_sync.infrastructure.http import urls
 from configdb_sync.infrastructure.keystone.authentication import KeystoneSession, choose_version_url
 from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE, Domain
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.private_files import is_disk_full
 from configdb_sync.basics.common.staging import list_abandoned_directories
+from configdb_sync.basics.common.urls import get_host
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -17,7 +18,6 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
 from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.infrastructure.http.trust import Trust
-from configdb_sync.infrastructure.http.urls import get_host
 from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 from configdb_sync.infrastructure.keystone.clouds import MASTER_DOMAIN, Cloud
 from configdb_sync.operations.backup.state_copy import verify_secrets

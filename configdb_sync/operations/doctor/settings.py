@@ -6,11 +6,11 @@ from typing import Any
 
 import msgspec
 
+from configdb_sync.basics.common import urls
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.basics.settings.loader import PARSERS, Settings
 from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.errors import StateError
-from configdb_sync.infrastructure.http import urls
 from configdb_sync.infrastructure.store.engine import parse_database_url, redact_database_url
 
 

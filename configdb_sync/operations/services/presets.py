@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, TypeVar
 
+from configdb_sync.basics.common.urls import get_host, is_loopback_host
 from configdb_sync.basics.settings import loader, parsers
 from configdb_sync.basics.settings.loader import ENABLED_KEY, Settings, read_preset, write_preset
 from configdb_sync.errors import SettingsError
@@ -20,7 +21,6 @@ from configdb_sync.fuel.plugin.certificate import ensure_certificate
 from configdb_sync.fuel.plugin.firewall import find_command_to_open
 from configdb_sync.fuel.plugin.fuel_settings import Master, build_no_credentials_error
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
-from configdb_sync.infrastructure.http.urls import is_loopback
 
 _T = TypeVar("_T")
 Sections = Mapping[str, Mapping[str, Any]]
@@ -231,7 +231,7 @@ def get_endpoint_url(master: Master, options: Mapping[str, Any], address_option:
     if address is None or not options.get("tls_cert") or options.get("auth") != "keystone":
         return None
     url = f"https://{replace(address, host=_get_client_host(master, address)).format()}"
-    return url if address.port and not is_loopback(url) else None
+    return url if address.port and not is_loopback_host(get_host(url)) else None
 
 
 def _get_address(options: Mapping[str, Any], name: str) -> ListenAddress | None:

@@ -34,7 +34,7 @@ from configdb_sync.fuel.mcollective.bus_settings import BusLimits, read_config
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply
 from configdb_sync.fuel.nodes.remote.agents import get_agent_error
 from configdb_sync.fuel.nodes.remote.command_output import CommandOutput, describe_command_failure
-from configdb_sync.infrastructure.http.urls import Peer
+from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.encryption import ColumnCipher
 from configdb_sync.infrastructure.store.engine import parse_database_url, redact_database_url

@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.basics.common import urls
 from configdb_sync.configdb.client import api_paths
 from configdb_sync.configdb.client.connect import CONFIGDB
 from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.http import urls
 
 
 @pytest.mark.parametrize(
@@ -72,8 +72,14 @@ def test_redact_url_hides_credentials_and_query_values() -> None:
 
 
 def test_only_localhost_and_loopback_addresses_are_loopback() -> None:
-    assert all(map(urls.is_loopback, ["http://127.0.0.1:1", "https://localhost", "http://[::1]:8"]))
-    assert not any(map(urls.is_loopback, ["http://127.0.0.1.example", "http://10.0.0.1", "http://localhost.example"]))
+    assert all(
+        urls.is_loopback_host(urls.get_host(url))
+        for url in ["http://127.0.0.1:1", "https://localhost", "http://[::1]:8"]
+    )
+    assert not any(
+        urls.is_loopback_host(urls.get_host(url))
+        for url in ["http://127.0.0.1.example", "http://10.0.0.1", "http://localhost.example"]
+    )
 
 
 @given(st.text(max_size=130))

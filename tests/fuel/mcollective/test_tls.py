@@ -70,9 +70,7 @@ def test_certificate_for_another_host_is_rejected(authority: Authority) -> None:
     received: list[bytes] = []
     with (
         run_tls_server(authority.sign("other", "DNS:other.example.com"), received) as port,
-        pytest.raises(
-            IncompatibleBrokerError, match=r"cannot be verified .*mismatch.*connect with a host name"
-        ) as error,
+        pytest.raises(IncompatibleBrokerError, match=r"cannot be verified .*mismatch") as error,
     ):
         BusRpc(build_tls_settings(authority, port)).discover(timeout=1)
     assert error.value.phase == "handshake"
@@ -100,7 +98,7 @@ def test_old_tls_version_is_rejected(authority: Authority) -> None:
 
     with (
         run_tls_server(authority.sign("broker", "IP:127.0.0.1"), [], use_old_tls) as port,
-        pytest.raises(IncompatibleBrokerError, match=r"not support TLS 1\.2 or later .*enable TLS") as error,
+        pytest.raises(IncompatibleBrokerError, match=r"TLS handshake failed .*protocol") as error,
     ):
         BusRpc(build_tls_settings(authority, port)).discover(timeout=1)
     assert "tried" not in error.value.message

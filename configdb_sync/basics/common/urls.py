@@ -2,47 +2,24 @@
 
 from __future__ import annotations
 
+import ipaddress
 import re
 import secrets
-from dataclasses import dataclass
-from urllib.parse import urlsplit, urlunsplit
-
-from configdb_sync.errors import SettingsError
+from urllib.parse import SplitResult, urlsplit, urlunsplit
 
 REDIRECT_STATUSES = frozenset({301, 302, 303, 307, 308})
 _CACHE_BUSTER = re.compile(r"[?&]_=[0-9a-f]{16}\Z")
-_LOOPBACK = re.compile(r"localhost|127(\.\d{1,3}){3}|::1", re.IGNORECASE)
 
 
-@dataclass(frozen=True)
-class Peer:
-    """A description of a remote server for error messages: its name, and hints on how to configure it."""
-
-    name: str
-    example_url: str
-    """A sample URL for hints."""
-    credentials_hint: str
-    """A hint that explains how to provide credentials."""
-    ca_option: str
-    """The option that sets the CA file."""
-
-    def parse_base_url(self, text: str) -> str:
-        """Validate the server's URL and strip trailing slashes.
-
-        Raises ``SettingsError`` unless it is HTTP or HTTPS, has a host, and has no credentials, query or fragment.
-        """
-        hint = f"use a URL like {self.example_url}"
-        try:
-            parts = urlsplit(text.strip())
-            host, _ = parts.hostname, parts.port  # reading the port validates it
-        except ValueError:
-            raise SettingsError(f"the {self.name} URL cannot be parsed", hint=hint) from None
-        # Search the whole string, because urlsplit misreads a password that contains a slash as a port and a path.
-        if "@" in text:
-            raise SettingsError(f"the {self.name} URL must not contain credentials", hint=self.credentials_hint)
-        if parts.scheme not in {"http", "https"} or not host or parts.query or parts.fragment:
-            raise SettingsError(f"{redact_url(text)!r} is not a valid {self.name} URL", hint=hint)
-        return urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", ""))
+def split_base_url(text: str) -> SplitResult | None:
+    """Split an HTTP or HTTPS URL. Return None if it is invalid, or has credentials, a query or a fragment."""
+    try:
+        parts = urlsplit(text)
+        _ = parts.port  # reading the port validates it
+    except ValueError:
+        return None
+    # Search the whole text, because urlsplit misreads a password that contains a slash as a port and a path.
+    return parts if parts.scheme in {"http", "https"} and parts.hostname and set(text).isdisjoint("@?#") else None
 
 
 def get_host(url: str) -> str:
@@ -53,9 +30,12 @@ def get_host(url: str) -> str:
         return ""
 
 
-def is_loopback(url: str) -> bool:
-    """Return whether a URL points to a loopback address."""
-    return _LOOPBACK.fullmatch(get_host(url)) is not None
+def is_loopback_host(host: str) -> bool:
+    """Return whether a host is ``localhost`` or a loopback address."""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def redact_url(url: str) -> str:
