@@ -90,7 +90,7 @@ def test_role_that_would_change_the_meaning_of_a_rule_is_rejected(role: str) -> 
 def test_configdb_rule_cannot_be_opened_to_a_tenant(tmp_path: Path, rule: str) -> None:
     """The ConfigDB API cannot scope a request to a tenant, so the service must not start."""
     for check in ("rule:own_tenant", "rule:public:get", "True:%(own)s"):
-        with pytest.raises(SettingsError, match=f"line 2: rule '{rule}' depends on 'own_tenant'"):
+        with pytest.raises(SettingsError, match=f"rule '{rule}' depends on 'own_tenant'"):
             create_policy(write_policy(tmp_path, f'"x": "@"\n"{rule}": "rule:operator or {check}"\n'))
 
 
@@ -110,9 +110,7 @@ def test_lists_of_rules_agree_with_the_routes() -> None:
 @pytest.mark.parametrize("rule", [*ADMIN_WRITE_RULES, ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE])
 def test_neither_service_lets_a_tenant_write_or_points_to_the_other(tmp_path: Path, rule: str) -> None:
     path = write_policy(tmp_path, f'"mine": "rule:own_tenant"\n"{rule}": "rule:operator or rule:mine"\n')
-    with pytest.raises(
-        SettingsError, match=r"line 1: .* tenants are read-only in both ConfigDB and the tenant service"
-    ) as raised:
+    with pytest.raises(SettingsError, match=r"tenants are read-only in both ConfigDB and the tenant service") as raised:
         create_policy(path)
     assert "API" not in raised.value.message
     assert run_cli_command("tenant", "policy", path).code == 2
@@ -139,7 +137,7 @@ def test_rule_without_effect_is_refused_by_the_command_and_logged_by_a_service(
     """A service must still start after an upgrade, because such a rule does no harm."""
     path = write_policy(tmp_path, text)
     create_policy(path)
-    assert re.search("line 1: .* has no effect", caplog.text)
+    assert "has no effect" in caplog.text
     result = run_cli_command("tenant", "policy", path)
     assert (result.code, "has no effect" in " ".join(result.err.split())) == (2, True)
 
@@ -186,47 +184,49 @@ def test_indirect_reference_to_own_tenant_needs_ownership(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize(
-    ("text", "line", "problem"),
+    ("text", "problem"),
     [
-        ("a: b: c\n", 1, "invalid YAML"),
-        ('"x": "@"\n\ty: "@"\n', 2, "invalid YAML"),
-        ("- role:admin\n", 1, "expected a mapping"),
-        ('"x": "@"\n"admin:mov": "@"\n', 2, "unknown rule 'admin:mov'"),
-        ('"public:override": "rule:own_tenant"\n', 1, "The public endpoint is read-only"),
-        ('"admin:move": ""\n', 1, "is empty"),
-        ('\n\n"admin:move":\n', 3, "must be strings"),
-        ('"admin:move": []\n', 1, "must be strings"),
-        ('"admin:move": "role:admin or"\n', 1, "cannot be parsed"),
-        ('"admin:move": "role:admin or nonsense"\n', 1, "cannot be parsed"),
-        ('"admin:move": "(role:admin"\n', 1, "cannot be parsed"),
-        ('"x": "@"\n"admin:move": "rule:nobody"\n', 2, "'nobody'"),
-        ('"operator": "rule:admin:move"\n', 1, "refers to itself"),
-        ('"x": "rule:y"\n"y": "rule:x"\n', 1, "refers to itself"),
-        ('"x": "@"\n"x": "!"\n', 2, "already defined on line 1"),
-        ('"x": "@"\n"admin:get": "https://elsewhere/"\n', 2, "HTTP check"),
-        ('"admin:get": "project_id:%(tenant_id)s"\n', 1, "'tenant_id'"),
-        ('"x": "@"\n"reader": "rule:own_tenant"\n', 2, "depends on 'own_tenant'"),
-        ('"admin:get": "role:100%"\n', 1, "has a '%'"),
-        ('"admin:get": "role:%d"\n', 1, "has a '%'"),
-        ('"admin:get": "role:%(own)d"\n', 1, "has a '%'"),
-        ("[" * 1000, 1, "nested too deeply"),
-        (f'"admin:get": "{"(role:a or " * 3000}role:x{")" * 3000}"\n', 1, "more than 50 parentheses"),
-        ("".join(f'r{index}: "rule:r{index + 1}"\n' for index in range(60)) + 'r60: "@"\n', 1, "more than 50 other"),
+        ("a: b: c\n", "invalid YAML"),
+        ('"x": "@"\n\ty: "@"\n', "invalid YAML"),
+        ("- role:admin\n", "expected a mapping"),
+        ('"x": "@"\n"admin:mov": "@"\n', "unknown rule 'admin:mov'"),
+        ('"public:override": "rule:own_tenant"\n', "The public endpoint is read-only"),
+        ('"admin:move": ""\n', "is empty"),
+        ('\n\n"admin:move":\n', "must be strings"),
+        ('"admin:move": []\n', "must be strings"),
+        ('"admin:move": "role:admin or"\n', "cannot be parsed"),
+        ('"admin:move": "role:admin or nonsense"\n', "cannot be parsed"),
+        ('"admin:move": "(role:admin"\n', "cannot be parsed"),
+        ('"x": "@"\n"admin:move": "rule:nobody"\n', "'nobody'"),
+        ('"admin:move": "not rule:nobody"\n', "'nobody'"),
+        ("[]\n", "expected a mapping"),
+        ('"operator": "rule:admin:move"\n', "refers to itself"),
+        ('"x": "rule:y"\n"y": "rule:x"\n', "refers to itself"),
+        ('"x": "@"\n"x": "!"\n', "line 2"),
+        ('"x": "@"\n"admin:get": "https://elsewhere/"\n', "HTTP check"),
+        ('"admin:get": "project_id:%(tenant_id)s"\n', "'tenant_id'"),
+        ('"x": "@"\n"reader": "rule:own_tenant"\n', "depends on 'own_tenant'"),
+        ('"admin:get": "role:100%"\n', "has a '%'"),
+        ('"admin:get": "role:%d"\n', "has a '%'"),
+        ('"admin:get": "role:%(own)d"\n', "has a '%'"),
+        ("[" * 1000, "nested too deeply"),
+        (f'"admin:get": "{"(role:a or " * 3000}role:x{")" * 3000}"\n', "more than 50 parentheses"),
+        ("".join(f'r{index}: "rule:r{index + 1}"\n' for index in range(60)) + 'r60: "@"\n', "more than 50 other"),
     ],
     ids=lambda value: ascii(value)[:30],
 )
-def test_invalid_file_is_rejected_with_its_line(tmp_path: Path, text: str, line: int, problem: str) -> None:
+def test_invalid_file_is_rejected(tmp_path: Path, text: str, problem: str) -> None:
     path = write_policy(tmp_path, text)
     with pytest.raises(SettingsError) as raised:
         create_policy(path)
-    assert re.search(rf"{re.escape(str(path))}.* line {line}\b", raised.value.message)
+    assert str(path) in raised.value.message
     assert problem in raised.value.message
 
 
 def test_command_rejects_an_invalid_file(tmp_path: Path) -> None:
     result = run_cli_command("tenant", "policy", write_policy(tmp_path, '"x": "@"\n"x": "!"\n'))
     assert result.code == 2
-    assert "line 2: " in result.err
+    assert "line 2" in result.err
 
 
 @pytest.mark.parametrize("mode", [0o602, 0o620, 0o666])

@@ -8,15 +8,14 @@ import logging
 import os
 import re
 import stat
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-import yaml
 from oslo_config import cfg
 from oslo_policy import generator, policy
 
 from configdb_sync.basics.common.private_files import has_trusted_owner
-from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, compose_yaml, decode_yaml
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.policy.rules import (
     ADMIN_WRITE_RULES,
@@ -46,9 +45,6 @@ _READ_ONLY_REASON = (
 _PUBLIC_ENDPOINT_ADVICE = (
     f"remove 'rule:{OWN_TENANT_RULE}'. Tenants can read their data on the public endpoint of the tenant service instead"
 )
-
-_Problem = tuple[int, str]
-"""A line number in the policy file, and a description of the problem on that line."""
 
 
 def render_sample(namespace: str) -> str:
@@ -81,7 +77,7 @@ def read_policy_file(
 
     Raises:
         SettingsError: oslo.policy would misread a rule or fail to evaluate it, or a rule would give tenants access that
-            they must never have. The message includes the line number.
+            they must never have.
     """
     try:
         with path.open("rb") as file:
@@ -93,19 +89,18 @@ def read_policy_file(
     if len(content) > _MAX_FILE_BYTES:
         raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
     try:
-        text = decode_yaml(content)
-        root_node = compose_yaml(text)
+        # With oslo.policy's loader, a second definition of a rule would silently replace the first.
+        document = load_yaml(content)
     except InvalidYamlError as error:
         raise SettingsError(f"the policy file {path} has invalid YAML at {error}", hint=error.hint) from None
     default_checks = {rule.name: rule.check for rule in defaults}
-    checks, line_numbers = _parse_rules(path, text, root_node, default_checks)
-    all_checks = default_checks | checks
-    if problem := next(_iter_forbidden_rules(all_checks, line_numbers), None):
-        raise _build_file_error(path, *problem)
-    for problem in _iter_ineffective_rules(all_checks, line_numbers, default_checks):
+    checks = {} if document is None else document
+    if problem := next(_iter_problems(checks, default_checks), None):
+        raise _build_file_error(path, problem)
+    for problem in _iter_ineffective_rules(checks, default_checks):
         if strict:
-            raise _build_file_error(path, *problem)
-        log.warning("the policy file %s, line %d: %s", path, *problem)
+            raise _build_file_error(path, problem)
+        log.warning("the policy file %s: %s", path, problem)
     return checks, get_file_stamp(file_stat)
 
 
@@ -122,93 +117,58 @@ def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
         )
 
 
-def _parse_rules(
-    path: Path, text: str, root_node: yaml.Node | None, default_checks: Mapping[str, str]
-) -> tuple[dict[str, str], dict[str, int]]:
-    """Return the check strings and the line numbers of the rules in ``text``, by name. Raises ``SettingsError``."""
-    if root_node is None:
-        return {}, {}
-    if not isinstance(root_node, yaml.MappingNode):
-        raise _build_file_error(
-            path, Position.from_mark(root_node.start_mark, text).line, "expected a mapping of rule names to rules"
-        )
-    checks: dict[str, str] = {}
-    line_numbers: dict[str, int] = {}
-    for name_node, check_node in root_node.value:
-        line_number = Position.from_mark(name_node.start_mark, text).line
-        if name_node.tag != "tag:yaml.org,2002:str" or check_node.tag != "tag:yaml.org,2002:str":
-            raise _build_file_error(path, line_number, "rule names and rules must be strings")
-        name, check = str(name_node.value), str(check_node.value)
-        if name in checks:
-            raise _build_file_error(path, line_number, f"rule {name!r} is already defined on line {line_numbers[name]}")
-        problem = _find_rule_problem(name, check, default_checks)
-        if problem is not None:
-            raise _build_file_error(path, line_number, problem)
-        checks[name], line_numbers[name] = check, line_number
+def _iter_problems(checks: object, default_checks: Mapping[str, str]) -> Iterator[str]:
+    """Yield the reasons to reject a policy file. Use only the first, because each test relies on the previous ones."""
+    if not isinstance(checks, dict):
+        yield "expected a mapping of rule names to rules"
+        return
+    for name, check in checks.items():
+        if not (isinstance(name, str) and isinstance(check, str)):
+            yield f"rule {name!r} is invalid, because rule names and rules must be strings"
+        elif problem := _find_rule_problem(name, check, default_checks):
+            yield problem
+    # Enforcer.check_rules does not look behind "not", where a misspelled reference would allow everyone.
     all_checks = {**default_checks, **checks}
     for name, check in checks.items():
         for reference in _RULE_REFERENCE.findall(check):
             if reference not in all_checks:
-                raise _build_file_error(
-                    path, line_numbers[name], f"rule {name!r} refers to {reference!r}, which does not exist"
-                )
+                yield f"rule {name!r} refers to {reference!r}, which does not exist"
         references = find_referenced_rules(all_checks, name)
         if name in references:
-            raise _build_file_error(path, line_numbers[name], f"rule {name!r} refers to itself")
+            yield f"rule {name!r} refers to itself"
         if len(references) > _MAX_DEPTH:
-            raise _build_file_error(
-                path, line_numbers[name], f"rule {name!r} depends on more than {_MAX_DEPTH} other rules"
-            )
-    return checks, line_numbers
+            yield f"rule {name!r} depends on more than {_MAX_DEPTH} other rules"
+    yield from _iter_forbidden_rules(all_checks)
 
 
-def _iter_rules_that_admit_tenants(
-    rule_names: Iterable[str], checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]
-) -> Iterator[tuple[int, str]]:
-    """Yield ``(line number, rule name)`` for each of ``rule_names`` that depends on the ``own_tenant`` rule.
-
-    The line number is the first line in the policy file that causes the dependency.
-    """
+def _iter_forbidden_rules(checks_by_rule: Mapping[str, str]) -> Iterator[str]:
+    """Yield a problem for each rule that would let a tenant's users write, or use the ConfigDB API."""
     ownership_rules = find_ownership_rules(checks_by_rule)
-    for rule in map(str, rule_names):
-        if rule in ownership_rules:
-            culprits = {rule, *find_referenced_rules(checks_by_rule, rule)} & ownership_rules & line_numbers.keys()
-            yield min(line_numbers[name] for name in culprits), rule
-
-
-def _iter_forbidden_rules(checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]) -> Iterator[_Problem]:
-    """Yield the rules that would let a tenant's users write, or use the ConfigDB API."""
     write_rules = (ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE, *ADMIN_WRITE_RULES)
     for rule_names, reason in (
         (write_rules, _READ_ONLY_REASON),
         (ConfigDBRule, f"the ConfigDB API cannot limit a request to one tenant; {_PUBLIC_ENDPOINT_ADVICE}"),
     ):
-        for line_number, rule in _iter_rules_that_admit_tenants(rule_names, checks_by_rule, line_numbers):
-            yield line_number, f"rule {rule!r} depends on {OWN_TENANT_RULE!r}, but {reason}"
+        for name in map(str, rule_names):
+            if name in ownership_rules:
+                yield f"rule {name!r} depends on {OWN_TENANT_RULE!r}, but {reason}"
 
 
-def _iter_ineffective_rules(
-    checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int], default_names: Collection[str]
-) -> Iterator[_Problem]:
+def _iter_ineffective_rules(checks: Mapping[str, str], default_checks: Mapping[str, str]) -> Iterator[str]:
     """Yield a problem for each rule in the policy file that is unused or contains a check that has no effect."""
-    used_names = set(default_names).union(*(find_referenced_rules(checks_by_rule, name) for name in default_names))
-    for name, line_number in line_numbers.items():
+    all_checks = {**default_checks, **checks}
+    used_names = set(default_checks).union(*(find_referenced_rules(all_checks, name) for name in default_checks))
+    for name, check in checks.items():
         if name not in used_names:
-            yield (
-                line_number,
-                f"rule {name!r} has no effect, because no request uses it; remove it,"
-                f" or refer to it from another rule as 'rule:{name}'",
-            )
-        for attribute in _CALLER_ATTRIBUTE.findall(checks_by_rule[name]):
+            advice = f"remove it, or refer to it from another rule as 'rule:{name}'"
+            yield f"rule {name!r} has no effect, because no request uses it; {advice}"
+        for attribute in _CALLER_ATTRIBUTE.findall(check):
             if attribute not in {"rule", "role", "True", "False", *CALLER_ATTRIBUTES}:
                 advice = f"test one of: role, {', '.join(CALLER_ATTRIBUTES)}"
-                yield (
-                    line_number,
-                    f"{attribute!r} has no effect in rule {name!r}, because it is not a caller attribute; {advice}",
-                )
-    for line_number, name in _iter_rules_that_admit_tenants(TENANTLESS_RULES, checks_by_rule, line_numbers):
+                yield f"{attribute!r} has no effect in rule {name!r}, because it is not a caller attribute; {advice}"
+    for name in sorted(find_ownership_rules(all_checks).intersection(TENANTLESS_RULES)):
         reason = f"the rule applies to URLs that contain no tenant ID; {_PUBLIC_ENDPOINT_ADVICE}"
-        yield line_number, f"{OWN_TENANT_RULE!r} has no effect in rule {name!r}, because {reason}"
+        yield f"{OWN_TENANT_RULE!r} has no effect in rule {name!r}, because {reason}"
 
 
 def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
@@ -266,8 +226,6 @@ def find_referenced_rules(checks_by_rule: Mapping[str, str], rule_name: str) -> 
     return references
 
 
-def _build_file_error(path: Path, line_number: int, problem: str) -> SettingsError:
-    return SettingsError(
-        f"the policy file {path}, line {line_number}: {problem}",
-        hint="run `configdb-sync tenant policy` to see the default rules",
-    )
+def _build_file_error(path: Path, problem: str) -> SettingsError:
+    hint = "run `configdb-sync tenant policy` to see the default rules"
+    return SettingsError(f"the policy file {path}: {problem}", hint=hint)
