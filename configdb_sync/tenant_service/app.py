@@ -16,7 +16,7 @@ from configdb_sync.basics.common.clock import generate_request_id
 from configdb_sync.errors import ConfigDBSyncError, is_handling_full_disk
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import OPERATOR_RULE, SECRETS_RULE
-from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, TokenBuckets, build_forbidden_error
+from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, build_forbidden_error
 from configdb_sync.infrastructure.web.errors import (
     INTERNAL_ERROR_MESSAGE,
     MAX_METHOD_LENGTH,
@@ -26,6 +26,7 @@ from configdb_sync.infrastructure.web.errors import (
     describe_with_causes,
     http_error,
 )
+from configdb_sync.infrastructure.web.rate_limits import TokenBuckets
 from configdb_sync.infrastructure.web.requests import (
     REPEATED_CALL_KEY,
     Preconditions,

@@ -18,7 +18,8 @@ from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.database import close_all_databases
-from configdb_sync.infrastructure.web.access import Access, create_rate_limiter
+from configdb_sync.infrastructure.web.access import Access
+from configdb_sync.infrastructure.web.rate_limits import create_rate_limiter
 from configdb_sync.infrastructure.web.service import TransportOptions, check_exposure, run_service
 from configdb_sync.tenant_service import metrics
 from configdb_sync.tenant_service.app import TenantsApplication

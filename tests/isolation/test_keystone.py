@@ -14,7 +14,7 @@ import requests
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.infrastructure.keystone import clouds
-from configdb_sync.infrastructure.web.access import KeystoneAccess
+from configdb_sync.infrastructure.web.keystone_access import KeystoneAccess
 from tests.isolation.callers import ACCOUNTS, READ_ROLE, build_caller
 from tests.isolation.matrix import build_credentials, check_endpoint, open_services
 from tests.peers import keystone as peer

@@ -37,7 +37,7 @@ AUTH_OPTIONS = ("--auth", "keystone", "--refused-rate", "0")
 
 The limit on invalid tokens is off. Otherwise their status would be 401 or 429 depending on the speed of the machine.
 """
-SHORT_TOKEN_CACHE = "from configdb_sync.infrastructure.web import access; access.TOKEN_CACHE_SECONDS = 3"
+SHORT_TOKEN_CACHE = "import configdb_sync.infrastructure.web.keystone_access as k; k.TOKEN_CACHE_SECONDS = 3"
 """Set-up code for a service, with which a test need not wait ten seconds until a revoked token is rejected."""
 
 _CONFIG = """

@@ -32,6 +32,7 @@ from werkzeug.wrappers import Request, Response
 from configdb_sync.basics.common.urls import strip_cache_buster
 from configdb_sync.fuel.nailgun import connect
 from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nailgun.connection import NailgunConnection
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.tokens import FixedToken
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
@@ -552,7 +553,9 @@ def serve_in_process(nailgun: Nailgun) -> Iterator[str]:
         if url != nailgun.url or not has_credentials or os.getpid() != process_id:
             return connect_over_http(url, policy=policy, **options)
         return NailgunClient(
-            url, lambda _: _SizeLimitedTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy
+            NailgunConnection(
+                url, lambda _: _SizeLimitedTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy
+            )
         )
 
     with serve_with_login(nailgun) as url, mock.patch.object(connect, "connect", connect_directly):

@@ -23,16 +23,11 @@ from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.engine import is_postgresql_url, parse_database_url, with_application_name
 from configdb_sync.infrastructure.store.sqlite_files import has_database
-from configdb_sync.infrastructure.web.access import (
-    Access,
-    KeystoneAccess,
-    MetricsAccess,
-    OpenAccess,
-    PasswordAccess,
-    TokenAccess,
-    limit_invalid_tokens,
-)
+from configdb_sync.infrastructure.web.access import Access, MetricsAccess, OpenAccess, TokenAccess
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
+from configdb_sync.infrastructure.web.keystone_access import KeystoneAccess
+from configdb_sync.infrastructure.web.password_access import PasswordAccess
+from configdb_sync.infrastructure.web.rate_limits import limit_invalid_tokens
 from configdb_sync.infrastructure.web.service import TransportOptions
 from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.gauges import render_gauges

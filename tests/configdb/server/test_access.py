@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.infrastructure.web.access import RateLimitedAccess, TokenAccess, TokenBuckets
+from configdb_sync.infrastructure.web.access import TokenAccess
 from configdb_sync.infrastructure.web.errors import HTTPError
+from configdb_sync.infrastructure.web.rate_limits import RateLimitedAccess, TokenBuckets
 from tests.configdb.server.conftest import MakeServer
 from tests.support.clocks import ManualClock
 from tests.support.configdb_server import ROOT, Api

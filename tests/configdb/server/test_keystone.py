@@ -12,7 +12,8 @@ import requests
 
 from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.infrastructure.keystone.clouds import Cloud
-from configdb_sync.infrastructure.web import access
+from configdb_sync.infrastructure.web import keystone_access as access
+from configdb_sync.infrastructure.web.access import Caller
 from configdb_sync.infrastructure.web.errors import HTTPError
 from tests.peers import keystone as peer
 from tests.support.clocks import ManualClock
@@ -40,7 +41,7 @@ def create_stubbed_access(
     return access.KeystoneAccess(cloud, ("admin", "4f1c"), clock, name="x")
 
 
-def authenticate(monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, str]) -> access.Caller:
+def authenticate(monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, str]) -> Caller:
     keystone_access = create_stubbed_access(monkeypatch, identity_headers, SystemClock())
     return keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
 

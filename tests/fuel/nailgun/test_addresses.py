@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.fuel.nailgun.client import normalize_url, resolve_redirect
+from configdb_sync.fuel.nailgun.connection import normalize_url, resolve_redirect
 
 BASE = "http://master:8000"
 

@@ -21,6 +21,7 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import connect
 from configdb_sync.fuel.nailgun.model import NailgunVersion, UndeployedChange
 from configdb_sync.fuel.nailgun.transactions import Transaction
+from configdb_sync.fuel.nailgun.undeployed_changes import UndeployedChangeFinder
 from tests.fuel.nailgun.conftest import ClientFactory
 from tests.support.fixtures import require_data
 from tests.support.keystone import EXISTING_TOKEN
@@ -247,18 +248,25 @@ def test_history_of_a_thousand_nodes_is_fetched_in_small_requests(create_client:
     assert sum("deployment_history" in path for path, _ in server.requests) == 20
 
 
+@pytest.fixture
+def finder(client: NailgunClient) -> UndeployedChangeFinder:
+    return UndeployedChangeFinder(client)
+
+
 @ALL_RELEASES
-def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgun, client: NailgunClient) -> None:
+def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(
+    server: Nailgun, finder: UndeployedChangeFinder
+) -> None:
     server.networks["networks"] = [{"id": 1, "cidr": "10.0.0.0/24"}, {"id": 2}]
     server.engine.deploy_changes()
     server.networks["networks"].reverse()
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
 
     server.engine.save_setting(TASK)
     server.get_node("2").update(pending_addition=True, pending_roles=["cinder"])
     server.get_node("3")["pending_deletion"] = True
     server.networks["networking_parameters"]["dns_nameservers"] = ["10.0.0.1"]
-    assert [(change.name, change.node) for change in client.list_undeployed_changes(ENV)] == [
+    assert [(change.name, change.node) for change in finder.list_changes(ENV)] == [
         ("attributes", None),
         ("addition", "2"),
         ("roles", "2"),
@@ -268,16 +276,18 @@ def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgu
 
 
 @pytest.mark.parametrize("release", ["newton", "ocata"])
-def test_settings_are_compared_where_fuel_never_empties_its_list(server: Nailgun, client: NailgunClient) -> None:
+def test_settings_are_compared_where_fuel_never_empties_its_list(
+    server: Nailgun, client: NailgunClient, finder: UndeployedChangeFinder
+) -> None:
     server.engine.save_setting(TASK)
     server.engine.deploy_changes()
     assert server.cluster["changes"]
     plugin = {"enabled": False, "chosen_id": 7, "versions": [{"metadata": {"plugin_id": 7}, "url": {"value": "a"}}]}
     server.attributes["editable"]["newly-installed"] = {"metadata": plugin}
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
     plugin["enabled"] = True
     follow(client, client.run_tasks(ENV, ["2"], None))
-    assert client.list_undeployed_changes(ENV) == (UndeployedChange("attributes"),)
+    assert finder.list_changes(ENV) == (UndeployedChange("attributes"),)
 
 
 def deploy_common_data(server: Nailgun) -> dict[str, Any]:
@@ -297,43 +307,45 @@ def count_data_requests(server: Nailgun) -> int:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("release", ["9.2", "newton"])
-def test_edited_common_data_is_listed_until_every_node_has_received_it(server: Nailgun, client: NailgunClient) -> None:
+def test_edited_common_data_is_listed_until_every_node_has_received_it(
+    server: Nailgun, client: NailgunClient, finder: UndeployedChangeFinder
+) -> None:
     metadata = deploy_common_data(server)
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
     metadata["nodes"]["node-2"]["user_node_name"] = "new"
     renamed = (UndeployedChange("deployment data (network_metadata)"),)
-    assert client.list_undeployed_changes(ENV) == renamed
+    assert finder.list_changes(ENV) == renamed
 
     follow(client, client.run_tasks(ENV, ["1", "2"], None))
     follow(client, client.run_tasks(ENV, ["3"], [TASK]))
     follow(client, client.run_tasks(ENV, ["3"], None, noop=True))
-    assert client.list_undeployed_changes(ENV) == renamed
+    assert finder.list_changes(ENV) == renamed
     follow(client, client.run_tasks(ENV, ["3"], ["upload_configuration"]))
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
 
 
 @pytest.mark.parametrize("condition", [{"online": False}, {"status": "error"}])
 def test_node_that_is_offline_or_has_failed_is_not_compared(
-    server: Nailgun, client: NailgunClient, condition: dict[str, Any]
+    server: Nailgun, client: NailgunClient, finder: UndeployedChangeFinder, condition: dict[str, Any]
 ) -> None:
     deploy_common_data(server)["nodes"].clear()
     follow(client, client.run_tasks(ENV, ["1", "2"], None))
     server.get_node("3").update(condition)
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
 
 
-def test_data_of_single_nodes_and_statuses_are_not_compared(server: Nailgun, client: NailgunClient) -> None:
+def test_data_of_single_nodes_and_statuses_are_not_compared(server: Nailgun, finder: UndeployedChangeFinder) -> None:
     deploy_common_data(server)
     for node_id in "123":
         server.get_deployment_data(node_id).update(nova={"cpu_pinning": [node_id]}, status="error")
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
 
 
 @pytest.mark.parametrize("release", ["9.0.1"])
-def test_deployment_data_is_not_fetched_from_fuel_9_0(server: Nailgun, client: NailgunClient) -> None:
+def test_deployment_data_is_not_fetched_from_fuel_9_0(server: Nailgun, finder: UndeployedChangeFinder) -> None:
     """It has no common data, and its response for a large cloud would exceed the limit."""
     deploy_common_data(server)["nodes"].clear()
-    assert client.list_undeployed_changes(ENV) == ()
+    assert finder.list_changes(ENV) == ()
     assert count_data_requests(server) == 0
 
 
@@ -342,21 +354,22 @@ def test_comparison_of_many_nodes_needs_few_requests(create_client: ClientFactor
     deploy_common_data(server)["nodes"].clear()
     with serve_nailgun(server):
         client = create_client(server.url)
+        finder = UndeployedChangeFinder(client)
         for _ in range(2):
-            assert client.list_undeployed_changes(ENV) == (UndeployedChange("deployment data (network_metadata)"),)
+            assert finder.list_changes(ENV) == (UndeployedChange("deployment data (network_metadata)"),)
     paths = [path for path, _ in server.requests]
     assert sum("deployment_info" in path for path in paths) == 1
     assert [path.rpartition("nodes=")[2] for path in paths if "/defaults" in path] == ["1", "1"]
 
 
-def test_unusable_data_of_a_transaction_is_an_error(server: Nailgun, client: NailgunClient) -> None:
+def test_unusable_data_of_a_transaction_is_an_error(server: Nailgun, finder: UndeployedChangeFinder) -> None:
     deploy_common_data(server)
     server.deployment_info = {transaction_id: {"common": "CANARY"} for transaction_id in server.deployment_info}
     with pytest.raises(NailgunResponseError) as raised:
-        client.list_undeployed_changes(ENV)
+        finder.list_changes(ENV)
     assert "CANARY" not in str(raised.value)
     server.engine.save_setting(TASK)
-    assert client.list_undeployed_changes(ENV) == (UndeployedChange("attributes"),)
+    assert finder.list_changes(ENV) == (UndeployedChange("attributes"),)
 
 
 @pytest.mark.needs("real-data")
@@ -431,11 +444,13 @@ def test_fake_stops_nodes_if_a_master_task_fails(server: Nailgun, client: Nailgu
 
 
 @ALL_RELEASES
-def test_fake_lets_a_forced_task_swallow_a_saved_setting(server: Nailgun, client: NailgunClient, release: str) -> None:
+def test_fake_lets_a_forced_task_swallow_a_saved_setting(
+    server: Nailgun, client: NailgunClient, finder: UndeployedChangeFinder, release: str
+) -> None:
     server.engine.deploy_changes()
     server.engine.save_setting(TASK)
     follow(client, client.run_tasks(ENV, ["2"], [TASK]))
-    assert bool(client.list_undeployed_changes(ENV)) == (release != "9.0.1")
+    assert bool(finder.list_changes(ENV)) == (release != "9.0.1")
     server.engine.executed.clear()
     server.engine.deploy_changes()
     assert ("2", TASK) not in server.engine.executed

@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 
 from configdb_sync.errors import AccessError, UnavailableError
-from configdb_sync.infrastructure.web.access import Access, Caller, PasswordAccess, limit_invalid_tokens
+from configdb_sync.infrastructure.web.access import Access, Caller
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
+from configdb_sync.infrastructure.web.password_access import PasswordAccess
+from configdb_sync.infrastructure.web.rate_limits import limit_invalid_tokens
 from configdb_sync.infrastructure.web.requests import Environ
 from tests.support.clocks import ManualClock
 

@@ -9,8 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.infrastructure.web.access import RateLimitedAccess, TokenAccess, TokenBuckets, create_rate_limiter
+from configdb_sync.infrastructure.web.access import TokenAccess
 from configdb_sync.infrastructure.web.errors import HTTPError
+from configdb_sync.infrastructure.web.rate_limits import RateLimitedAccess, TokenBuckets, create_rate_limiter
 from tests.support.clocks import ManualClock
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock
@@ -45,6 +46,7 @@ from configdb_sync.fuel.nailgun.transactions import (
     get_next_id,
     was_stopped,
 )
+from configdb_sync.fuel.nailgun.undeployed_changes import UndeployedChangeFinder
 from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 
 PENDING_SECONDS = 900.0
@@ -65,6 +67,10 @@ class FuelTransactions:
     journal: RolloutJournal
     clock: Clock
 
+    @cached_property
+    def _change_finder(self) -> UndeployedChangeFinder:
+        return UndeployedChangeFinder(self.nailgun)
+
     def check_idle(self) -> None:
         """Raise ``BusyError`` if a Nailgun transaction is running in the environment."""
         if running := self.nailgun.list_running_transactions(self.environment_id):
@@ -75,7 +81,7 @@ class FuelTransactions:
 
     def find_saved_changes(self) -> SavedChanges:
         """Return the changes that were saved in Fuel but not deployed."""
-        changes = self.nailgun.list_undeployed_changes(self.environment_id)
+        changes = self._change_finder.list_changes(self.environment_id)
         nodes = self.nailgun.list_nodes(self.environment_id) if changes else ()
         return SavedChanges.build(self.environment_id, changes, nodes)
 
