@@ -78,39 +78,53 @@ class UndeployedChange:
     Attributes:
         name: The kind of change. Nailgun reports ``attributes``, ``networks``, ``disks`` and ``interfaces``. The client
             adds ``addition``, ``deletion``, ``roles`` and ``deployment data (KEYS)``.
-        node: The node ID, or None if the change applies to the whole environment.
+        node_id: The node's numeric ID, or None if the change applies to the whole environment.
     """
 
-    name: str
-    node: str | None = None
+    name: Name
+    node_id: Id | None = None
+
+    def __post_init__(self) -> None:
+        check_printable(name=self.name)
+
+    @property
+    def node(self) -> str | None:
+        """The node ID as a string, or None."""
+        return None if self.node_id is None else str(self.node_id)
 
 
 @dataclass(frozen=True)
 class Cluster:
     """An environment. ``is_customized`` means that an operator uploaded deployment data to replace the defaults."""
 
-    id: int
-    name: str
-    status: str
-    is_customized: bool = False
-    release_id: int | None = None
+    id: Id
+    name: Name
+    status: Name
+    is_customized: bool | None = False
+    release_id: Id | None = None
     changes: tuple[UndeployedChange, ...] = ()
+
+    def __post_init__(self) -> None:
+        check_printable(name=self.name, status=self.status)
 
 
 @dataclass(frozen=True)
 class NailgunNode:
     """A node of an environment."""
 
-    id: int
-    fqdn: str | None
-    status: str
+    id: Id
+    fqdn: Name | None
+    status: Name
     online: bool
     pending_deletion: bool
-    roles: tuple[str, ...]
+    roles: tuple[str, ...] = ()
     name: str | None = None
     pending_addition: bool = False
     pending_roles: tuple[str, ...] = ()
     error_type: str | None = None
+
+    def __post_init__(self) -> None:
+        check_printable(status=self.status, fqdn=self.fqdn or "")
 
     @property
     def uid(self) -> str:
@@ -170,15 +184,8 @@ class PluginLink:
     id: int | None = None
 
 
-# The response schemas. Fields typed as Json are not essential, so an unexpected type there does not fail the request.
-
-
-class _ChangeBody(msgspec.Struct):
-    name: Name
-    node_id: Id | None = None
-
-    def __post_init__(self) -> None:
-        check_printable(name=self.name)
+# The schemas of the responses that no class above mirrors. Fields typed as Json are not essential, so an unexpected
+# type there does not fail the request.
 
 
 class _ReleaseBody(msgspec.Struct):
@@ -194,38 +201,7 @@ class _DeploymentInfoBody(msgspec.Struct):
     common: dict[str, Json] = {}
 
 
-class _ClusterBody(msgspec.Struct):
-    id: Id
-    name: Name
-    status: Name
-    is_customized: Json = False
-    release_id: Id | None = None
-    changes: tuple[_ChangeBody, ...] = ()
-
-    def __post_init__(self) -> None:
-        check_printable(name=self.name, status=self.status)
-
-
-class _NodeBody(msgspec.Struct):
-    id: Id
-    cluster: int | float
-    status: Name
-    online: bool
-    pending_deletion: bool
-    roles: tuple[str, ...] = ()
-    fqdn: Json = None
-    name: Json = None
-    pending_addition: bool = False
-    pending_roles: tuple[str, ...] = ()
-    error_type: str | None = None
-
-    def __post_init__(self) -> None:
-        # Any empty value means that the node has no FQDN yet.
-        self.fqdn = msgspec.convert(self.fqdn or None, Name | None)
-        check_printable(status=self.status, fqdn=self.fqdn or "")
-
-
-class _ClusterID(msgspec.Struct):
+class _Resource(msgspec.Struct):
     id: Id
 
 
@@ -248,10 +224,6 @@ class _LinkBody(msgspec.Struct):
     title: Json = None
     url: Json = None
     description: Json = None
-
-
-class _NotificationBody(msgspec.Struct):
-    id: Id
 
 
 class _AttributesBody(msgspec.Struct):
@@ -287,12 +259,7 @@ def parse_version(body: Json) -> NailgunVersion:
 
 def parse_cluster(body: Json) -> Cluster:
     """Parse the response to ``GET /api/clusters/ID``."""
-    cluster = convert_body(body, _ClusterBody, "the environment")
-    changes = tuple(
-        UndeployedChange(change.name, None if change.node_id is None else str(change.node_id))
-        for change in cluster.changes
-    )
-    return Cluster(cluster.id, cluster.name, cluster.status, cluster.is_customized is True, cluster.release_id, changes)
+    return convert_body(body, Cluster, "the environment")
 
 
 def parse_release_version(body: Json) -> str:
@@ -343,23 +310,14 @@ def digest_unlisted_keys(common: Mapping[str, Json]) -> dict[str, str]:
 def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
     """Parse a node list and sort it by ID. Every node must belong to the environment ``env``."""
     nodes_by_id: dict[int, NailgunNode] = {}
-    for node in convert_body(body, list[_NodeBody], "the node list"):
-        if node.cluster != env:
+    for entry in convert_body(body, list[dict[str, Json]], "the node list"):
+        if convert_body(entry, _NodeAssignment, "a node").cluster != env:
             raise ValueError(f"the node list includes a node that is not in environment {env}")
-        if node.id in nodes_by_id:
+        # Any empty value means that the node has no FQDN yet. The name is only displayed, so it must not fail a sync.
+        name = entry.get("name") if isinstance(entry.get("name"), str) else None
+        node = convert_body(entry | {"fqdn": entry.get("fqdn") or None, "name": name}, NailgunNode, "a node")
+        if nodes_by_id.setdefault(node.id, node) is not node:
             raise ValueError(f"the node list includes node {node.id} twice")
-        nodes_by_id[node.id] = NailgunNode(
-            id=node.id,
-            fqdn=node.fqdn,
-            status=node.status,
-            online=node.online,
-            pending_deletion=node.pending_deletion,
-            roles=node.roles,
-            name=node.name if isinstance(node.name, str) else None,
-            pending_addition=node.pending_addition,
-            pending_roles=node.pending_roles,
-            error_type=node.error_type,
-        )
     return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
 
 
@@ -375,7 +333,7 @@ def parse_node_ids(body: Json, env: int) -> set[str]:
 
 def parse_cluster_ids(body: Json) -> list[int]:
     """Return the sorted IDs from the list of all environments."""
-    return sorted(int(cluster.id) for cluster in convert_body(body, list[_ClusterID], "the environment list"))
+    return sorted(int(cluster.id) for cluster in convert_body(body, list[_Resource], "the environment list"))
 
 
 def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
@@ -462,7 +420,7 @@ def parse_links(body: Json) -> tuple[PluginLink, ...]:
 
 def parse_notification_id(body: Json) -> int:
     """Return the ID of a newly created notification."""
-    return convert_body(body, _NotificationBody, "the notification").id
+    return convert_body(body, _Resource, "the notification").id
 
 
 def parse_deployment_data(body: Json) -> DeploymentData:

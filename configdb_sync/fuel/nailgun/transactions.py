@@ -120,8 +120,8 @@ class Transaction:
 class PuppetMessage:
     """A line of Puppet's report. Both fields may contain secrets and control characters."""
 
-    source: str = field(repr=False)
-    message: str = field(repr=False)
+    source: str = field(default="", repr=False)
+    message: str = field(default="", repr=False)
 
 
 @dataclass(frozen=True)
@@ -238,14 +238,9 @@ class _ResourceCounts(msgspec.Struct):
     failed: int = 0
 
 
-class _ReportLine(msgspec.Struct):
-    source: str = ""
-    message: str = ""
-
-
 class _SummaryBody(msgspec.Struct):
     resources: _ResourceCounts
-    raw_report: list[_ReportLine] | None = None
+    raw_report: tuple[PuppetMessage, ...] | None = None
 
 
 def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
@@ -337,8 +332,7 @@ def _parse_summary(body: Json) -> TaskSummary | None:
         summary = convert_body(body, _SummaryBody, "the summary")
     except ValueError:
         return None
-    messages = tuple(PuppetMessage(line.source, line.message) for line in summary.raw_report or ())
-    return TaskSummary(summary.resources.out_of_sync, summary.resources.failed, messages)
+    return TaskSummary(summary.resources.out_of_sync, summary.resources.failed, summary.raw_report or ())
 
 
 def get_next_id(transactions: Sequence[Transaction]) -> int:

@@ -40,7 +40,7 @@ class UndeployedChangeFinder:
             changes = [UndeployedChange("attributes")] if self._has_undeployed_attributes(env, ready_ids) else []
         for node in nodes:
             flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
-            changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
+            changes += [UndeployedChange(name, node.id) for name, is_pending in flags.items() if is_pending]
         if self._has_undeployed_networks(env):
             changes.append(UndeployedChange("networks"))
         return tuple(dict.fromkeys(changes or self._find_common_data_changes(env, ready_ids)))
