@@ -46,9 +46,20 @@ def authenticate(monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, st
     return keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
 
 
-def build_identity_headers(roles: str, name: str = "zo\xc3\xab") -> dict[str, str]:
-    """Return the WSGI variables for a valid token. The default name is "zoë" in UTF-8, decoded as Latin-1."""
+def build_identity_headers(roles: str, name: str = "zo\u00eb") -> dict[str, str]:
+    """Return the WSGI variables for a valid token."""
     return {"HTTP_X_IDENTITY_STATUS": "Confirmed", "HTTP_X_USER_NAME": name, "HTTP_X_ROLES": roles}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["zo\u00eb", "zo\u00c3\u00ab", "\u0416\u0443\u043a"])
+def test_real_middleware_passes_names_unchanged(monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    user = {"id": "1", "name": name, "domain": {"id": "default", "name": "Default"}}
+    token = {"user": user, "project": user, "expires_at": "2999-01-01T00:00:00Z", "methods": ["password"]}
+    monkeypatch.setattr("keystonemiddleware.auth_token.AuthProtocol.fetch_token", lambda *_, **__: {"token": token})
+    cloud = Cloud("password", {"auth_url": "http://127.0.0.1:1/v3", "username": "service", "password": "secret"})
+    keystone_access = access.KeystoneAccess(cloud, (), SystemClock(), name="names")
+    assert keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t"}).name == name
 
 
 def test_caller_has_the_users_name_and_roles(monkeypatch: pytest.MonkeyPatch) -> None:
