@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import dataclasses
 import errno
-import re
 import sys
 from dataclasses import dataclass, field
 from typing import Self
@@ -32,23 +31,12 @@ The ``connect`` phase is omitted, because its messages already start with "canno
 """
 
 FULL_DISK_HINT = "free up space on the full disk, and try again"
-"""The hint that marks an error as caused by a full disk, also in the message of an HTTP response."""
 _SQLITE_FULL_DISK_ERRORS = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
 """The SQLite errors that indicate a full disk.
 
 ``SQLITE_IOERR_SHMSIZE`` means that the write-ahead log index cannot grow, which can happen even during a read.
 """
 _POSTGRESQL_FULL_DISK_STATE = "53100"
-_LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
-"""Matches a path, URL, node name or request ID in an error message."""
-
-
-def identify_cause(message: str, hint: str | None = None) -> str:
-    """Return a key for grouping errors by cause.
-
-    The key consists of the message and the hint, with any paths, nodes and request IDs removed.
-    """
-    return _LOCATION.sub("", f"{message} {hint}")
 
 
 def is_handling_full_disk() -> bool:
@@ -59,7 +47,7 @@ def is_handling_full_disk() -> bool:
             (isinstance(error, OSError) and error.errno in {errno.ENOSPC, errno.EDQUOT})
             or getattr(error, "sqlite_errorname", None) in _SQLITE_FULL_DISK_ERRORS
             or getattr(error, "sqlstate", None) == _POSTGRESQL_FULL_DISK_STATE
-            or getattr(error, "hint", None) == FULL_DISK_HINT
+            or getattr(error, "is_disk_full", False)
         ):
             return True
         error = error.__context__  # Unlike __cause__, this is always set and has no cycles.
@@ -81,6 +69,9 @@ class ConfigDBSyncError(Exception):
         data_source: The affected data source.
         phase: The phase of the run in which the error occurred, such as ``upload``.
         request_id: The server's ID for the failed request.
+        cause: What the error has in common with the same error on other nodes or files. Set it if ``message`` names a
+            node, a path or a URL that varies between them.
+        is_disk_full: Whether a full disk caused the error, here or on a server.
     """
 
     message: str
@@ -90,10 +81,12 @@ class ConfigDBSyncError(Exception):
     data_source: str | None = None
     phase: str | None = None
     request_id: str | None = None
+    cause: str | None = field(default=None, kw_only=True)
+    is_disk_full: bool = field(default=False, kw_only=True)
 
     def __post_init__(self) -> None:
         if is_handling_full_disk():
-            self.hint = FULL_DISK_HINT
+            self.is_disk_full, self.hint = True, FULL_DISK_HINT
 
     def __str__(self) -> str:
         context_fields = {
@@ -113,7 +106,7 @@ class ConfigDBSyncError(Exception):
     @property
     def cause_id(self) -> str:
         """A key for grouping errors that have the same cause but occurred on different nodes or files."""
-        return identify_cause(self.message, self.hint)
+        return self.cause or self.message
 
     def detach(self) -> Self:
         """Return a copy of the error without its traceback and cause.
@@ -267,8 +260,11 @@ class NailgunError(ConfigDBSyncError):
     """A request to Nailgun failed."""
 
 
+@dataclass(eq=False)
 class ConfigDBError(ConfigDBSyncError):
-    """A request to ConfigDB failed."""
+    """A request to ConfigDB failed. If the server rejected it, ``request_line`` is its method and redacted URL."""
+
+    request_line: str | None = field(default=None, kw_only=True)
 
 
 class AccessError(ConfigDBError):

@@ -191,8 +191,8 @@ class ServerConnection:
             reason = f"environment {env_id} has the levels {list(environment.levels)}"
         else:
             reason = f"environment {env_id} has no data source with ID {definition_id}"
-        request_line = error.message.partition(" returned ")[0]
-        return UnknownNameError(f"{request_line}: {reason}", request_id=error.request_id)
+        message = f"{error.request_line or error.message}: {reason}"
+        return UnknownNameError(message, request_id=error.request_id, cause=reason)
 
     def _detect_capabilities(self) -> Capabilities:
         # Request only the definitions without a component. This list is normally empty, whereas the full list may be

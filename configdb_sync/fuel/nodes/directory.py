@@ -167,9 +167,8 @@ class DirectoryNodes:
                 os.close(root_fd)
         except OSError as error:
             path = f"{escape_name(str(self._root))}/{_NODE_PREFIX}{node_id}"
-            raise NodeError(
-                f"{path} cannot be opened: {node_files.describe_os_error(error)}", hint=_LAYOUT_HINT, node=node_id
-            ) from error
+            cause = f"cannot be opened: {node_files.describe_os_error(error)}"
+            raise NodeError(f"{path} {cause}", hint=_LAYOUT_HINT, node=node_id, cause=cause) from error
         try:
             yield NodeTree(node_fd)
         finally:

@@ -213,7 +213,10 @@ def check_removable(file: NodeFile) -> None:
     configdb-sync removes only files that it created, and it did not create the symlink.
     """
     if file.target != f"{HIERA_DIR}/{file.path}":
-        raise NodeFileError(f"the file was not removed, because its path resolves to {file.target} through a symlink")
+        raise NodeFileError(
+            f"the file was not removed, because its path resolves to {file.target} through a symlink",
+            cause="removal through a symlink",
+        )
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
@@ -227,7 +230,10 @@ def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileErr
         if file.target == f"{HIERA_DIR}/{path}" or file.target not in path_by_target:
             path_by_target[file.target] = path
     return {
-        path: NodeFileError(f"the path resolves to the same file as {path_by_target[file.target]} ({file.target})")
+        path: NodeFileError(
+            f"the path resolves to the same file as {path_by_target[file.target]} ({file.target})",
+            cause="duplicate path",
+        )
         for path, file in files.items()
         if path_by_target[file.target] != path
     }
@@ -312,7 +318,7 @@ def build_hard_link_error(link_count: int) -> NodeFileError:
 
 def build_dangling_link_error(target: str) -> NodeFileError:
     """Return the error for a symlink whose target does not exist."""
-    return NodeFileError(f"the path is a symlink to {target}, which does not exist")
+    return NodeFileError(f"the path is a symlink to {target}, which does not exist", cause="dangling symlink")
 
 
 def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeError:

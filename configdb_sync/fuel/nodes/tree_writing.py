@@ -140,7 +140,7 @@ def create_directories(tree: NodeTree, path: str, check_writable: Callable[[str]
             if resolved.is_directory:
                 continue
             if resolved.file_stat is not None or resolved.is_symlink:
-                raise NodeFileError(f"cannot be created: {resolved.target} is not a directory")
+                raise NodeFileError(f"cannot be created: {resolved.target} is not a directory", cause="not a directory")
             check_writable(resolved.target)
             _create_directory(resolved)
 

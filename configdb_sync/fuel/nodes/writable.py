@@ -65,6 +65,7 @@ class WritablePaths:
         return NodeFileError(
             f"the path resolves to {escape_name(target)}, which is not an allowed location",
             hint=f"the 'writable' setting allows {', '.join(self.setting)}",
+            cause="location not allowed",
         )
 
 

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.tokens import TokenSource
-from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport
+from configdb_sync.infrastructure.http.transport import DISK_FULL_HEADER, HttpRequest, HttpResponse, Transport
 
 T = TypeVar("T")
 
@@ -213,6 +213,7 @@ class ApiSession:
                 error: errors.ConfigDBError = self._build_error(call, response, retry_after, token)
             except errors.ConnectionLostError as connection_error:
                 error = connection_error
+                error.cause = error.cause_id
                 error.message = f"{self.describe_call(call)}: {error.message.removeprefix(self.base_url).lstrip(': ')}"
                 error.hint = "check that the server is running and that the URL is correct"
             is_outcome_unknown = may_have_taken_effect(status)
@@ -230,7 +231,7 @@ class ApiSession:
             )
             is_repeatable = call.idempotent or (call.creates and not is_outcome_unknown)
             # A full disk needs an operator, and the caller may be holding a lock.
-            if delay is None or not is_repeatable or error.hint == errors.FULL_DISK_HINT:
+            if delay is None or not is_repeatable or (status is not None and error.is_disk_full):
                 # Raising `error` itself would create a reference cycle with this frame, and keep the callers' data in
                 # memory.
                 raise error.detach() from error.__cause__
@@ -309,6 +310,7 @@ class ApiSession:
             f"{self.describe_call(call)} returned {response.status}, but {reason}",
             hint=f"check that {self.base_url} is a {self._peer.name} server",
             request_id=_get_request_id(response),
+            cause=str(reason),
         )
 
     def _build_error(
@@ -321,7 +323,7 @@ class ApiSession:
         server_message = json_bodies.extract_error_message(
             response, secrets=call.body if call.confidential else None, token=token
         )
-        message = f"{self.describe_call(call)} returned {status}" + (f": {server_message}" if server_message else "")
+        is_disk_full = status == 503 and DISK_FULL_HEADER.lower() in response.headers
         error_class: type[errors.ConfigDBError] = errors.UnexpectedResponseError
         hint: str | None = "redirects are not followed; check the URL"
         if status == 401:
@@ -334,11 +336,20 @@ class ApiSession:
             can_wait = retry_after is None or retry_after <= self._policy.max_retry_after
             error_class = errors.UnavailableError if can_wait else errors.ThrottledError
             hint = "check the server's log" if status == 500 else "check the server's log and try again"
-            if errors.FULL_DISK_HINT in message:
-                message, hint = message.removesuffix(f"; {errors.FULL_DISK_HINT}"), errors.FULL_DISK_HINT
+            if is_disk_full:
+                server_message, hint = "the server's storage is full", errors.FULL_DISK_HINT
         elif status >= 400:
             error_class, hint = errors.RequestRejectedError, None
-        return error_class(message, hint=hint, request_id=_get_request_id(response))
+        request_line = self.describe_call(call)
+        cause = f"returned {status}" + (f": {server_message}" if server_message else "")
+        return error_class(
+            f"{request_line} {cause}",
+            hint=hint,
+            request_id=_get_request_id(response),
+            cause=cause,
+            request_line=request_line,
+            is_disk_full=is_disk_full,
+        )
 
 
 _ERRORS_BY_STATUS: dict[int, tuple[type[errors.ConfigDBError], str | None]] = {

@@ -6,6 +6,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
+DISK_FULL_HEADER = "X-Configdb-Disk-Full"
+"""The response header that marks a 503 as caused by a full disk."""
+
 
 @dataclass(frozen=True)
 class HttpRequest:

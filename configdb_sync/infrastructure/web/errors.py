@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.redaction import describe_exception
 from configdb_sync.errors import FULL_DISK_HINT, ConfigDBSyncError
+from configdb_sync.infrastructure.http.transport import DISK_FULL_HEADER
 
 INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
 """The message that clients get for an unexpected exception."""
@@ -31,7 +32,8 @@ def http_error(status: int, message: str, *headers: tuple[str, str]) -> HTTPErro
 
 def build_full_disk_error(cause: Exception) -> HTTPError:
     """Return the 503 error for a request that failed on a full disk. Only the log shows ``cause``."""
-    error = http_error(503, f"the server's storage is full; {FULL_DISK_HINT}", ("Retry-After", "5"))
+    message = f"the server's storage is full; {FULL_DISK_HINT}"
+    error = http_error(503, message, ("Retry-After", "5"), (DISK_FULL_HEADER, "true"))
     error.__cause__ = cause
     return error
 

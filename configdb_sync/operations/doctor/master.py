@@ -37,7 +37,7 @@ def check_state_directory(state: StateDirectory) -> str:
             hint="delete the directory, or repeat the interrupted backup, restore or dump, which also deletes it",
         )
     if is_disk_full(state.path):
-        raise StateError(f"the disk of {state.path} is full", hint=FULL_DISK_HINT)
+        raise StateError(f"the disk of {state.path} is full", hint=FULL_DISK_HINT, is_disk_full=True)
     if kept_names := [path.name for path in state.list_kept_directories()]:
         return (
             f"{state.path}; an earlier restore moved unusable databases to"

@@ -43,7 +43,6 @@ from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
 from configdb_sync.operations.findings.model import (
     JOURNAL_KINDS,
     NO_EARLIER_VERSION,
-    OVERRIDE_ERASED,
     Finding,
     FindingKind,
 )
@@ -117,7 +116,14 @@ def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_d
         for error in node_plan.problems:
             if isinstance(error, UnknownOriginError):
                 text = f"{error.message}; {error.hint}"
-                yield Finding(environment_id, FindingKind.UNKNOWN_ORIGIN, text, node_plan.node, error.data_source)
+                yield Finding(
+                    environment_id,
+                    FindingKind.UNKNOWN_ORIGIN,
+                    text,
+                    node_plan.node,
+                    error.data_source,
+                    cause=error.cause_id,
+                )
 
 
 def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
@@ -129,7 +135,7 @@ def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Findi
             node = shlex.quote(node_id)
             remedy = f"run `configdb-sync node forget --node {node} --delete`"
         text = f"was synced before but was not found. Check that the node is running. If it was removed, {remedy}"
-        findings.append(Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id))
+        findings.append(Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id, cause="node not found"))
     return findings
 
 
@@ -211,8 +217,10 @@ def find_restored_overrides(
             key = format_key(entry.key)
             files = sorted(paths[source] for source in entry.changed_sources)
             advice = _advise_on_writers(files, roles, load_reader_map())
-            text = sanitize_line(f"{OVERRIDE_ERASED} {key} from {', '.join(files)}, so {advice}")
-            yield Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node.plan.node, key=key)
+            text = sanitize_line(f"a task erased the override of {key} from {', '.join(files)}, so {advice}")
+            yield Finding(
+                environment_id, FindingKind.NOT_DEPLOYED, text, node.plan.node, key=key, needs_manual_fix=True
+            )
 
 
 def _advise_on_writers(paths: Sequence[str], roles: Collection[str] | None, reader_map: ReaderMap | None) -> str:
@@ -329,7 +337,7 @@ def _find_drifted(plan: Plan, edited_keys: KeysByFile) -> Iterator[Finding]:
                     " because overrides take precedence",
                 )
             if not change.has_earlier_values:
-                finding = replace(finding, text=f"{finding.text}; {NO_EARLIER_VERSION}")
+                finding = replace(finding, text=f"{finding.text}; {NO_EARLIER_VERSION}", needs_manual_fix=True)
             yield finding
 
 
@@ -371,7 +379,10 @@ def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[Con
         for source, problems in problems_by_source.items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
             text = Problem.from_error(problems[0], environment_id).message + suffix
-            yield Finding(environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems))
+            cause = shorten_message(problems[0].cause_id) + suffix
+            yield Finding(
+                environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems), cause=cause
+            )
 
 
 def is_unreadable(plan: NodePlan) -> bool:

@@ -15,8 +15,7 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.core.overrides.holds import FAILURE_HINT, NOT_HELD
-from configdb_sync.errors import identify_cause
+from configdb_sync.core.overrides.holds import FAILURE_HINT
 
 
 class FindingKind(StrEnum):
@@ -118,9 +117,6 @@ NEXT_COMMANDS = {
 }
 """The suggested next command for each finding kind. Kinds without a suggestion are omitted."""
 NO_EARLIER_VERSION = "there is no earlier version to restore"
-"""The end of the text of a ``drifted`` finding that ``node restore`` cannot resolve, such as one about a new file."""
-OVERRIDE_ERASED = "a task erased the override of"
-"""The start of the text of a ``not-deployed`` finding that another deployment would only repeat."""
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -128,6 +124,9 @@ class Finding(msgspec.Struct, frozen=True):
 
     ``text`` is one line without secrets. ``count`` is the number of affected keys, problems or nodes. ``changes`` shows
     how a file differs, with one line per key and secrets masked.
+
+    ``cause`` is what the finding has in common with the same problem elsewhere, if ``text`` names a node or a file.
+    ``needs_manual_fix`` means that the usual remedy for this kind of finding does not apply.
     """
 
     environment: int
@@ -139,6 +138,8 @@ class Finding(msgspec.Struct, frozen=True):
     key: str | None = None
     count: int = 1
     changes: tuple[str, ...] = ()
+    cause: str | None = None
+    needs_manual_fix: bool = False
 
     @property
     def is_pending_without_keys(self) -> bool:
@@ -186,25 +187,24 @@ def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
     """
     groups = defaultdict(list)
     for finding in findings:
-        groups[finding.environment, finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(
-            finding
-        )
+        cause = finding.cause or finding.text
+        groups[finding.environment, finding.kind, finding.level, finding.key, cause].append(finding)
     return sorted(groups.values(), key=lambda group: group[0].kind is FindingKind.PENDING)
 
 
 def can_spread(finding: Finding) -> bool:
     """Return whether a finding reports a failed value that cannot be held."""
-    return finding.kind is FindingKind.VALUE_FAILED and NOT_HELD in finding.text
+    return finding.kind is FindingKind.VALUE_FAILED and finding.needs_manual_fix
 
 
 def is_irreversible(finding: Finding) -> bool:
     """Return whether a finding reports a changed file that ``node restore`` cannot restore."""
-    return finding.kind is FindingKind.DRIFT and finding.text.endswith(NO_EARLIER_VERSION)
+    return finding.kind is FindingKind.DRIFT and finding.needs_manual_fix
 
 
 def is_erased_override(finding: Finding) -> bool:
     """Return whether a finding reports an override that a task erased. Its text contains the fix."""
-    return finding.kind is FindingKind.NOT_DEPLOYED and finding.text.startswith(OVERRIDE_ERASED)
+    return finding.kind is FindingKind.NOT_DEPLOYED and finding.needs_manual_fix
 
 
 def list_next_commands(finding: Finding) -> dict[str, str]:

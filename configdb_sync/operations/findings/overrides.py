@@ -183,7 +183,14 @@ def collect_hold_findings(environment_id: int, held: HoldSummary) -> list[Findin
         text = f"{failure.label} failed {failure.circumstances}"
         if failure.unstoppable:
             text = describe_failure(failure, failure.label)
-        findings.append(Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key)))
+        finding = Finding(
+            environment_id,
+            FindingKind.VALUE_FAILED,
+            text,
+            key=format_key(failure.key),
+            needs_manual_fix=bool(failure.unstoppable),
+        )
+        findings.append(finding)
     for key in held.unfinished_keys:
         text = describe_unfinished_change(key)
         findings.append(Finding(environment_id, FindingKind.ROLLOUT_UNFINISHED, text, key=format_key(key)))

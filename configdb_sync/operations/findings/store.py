@@ -36,10 +36,12 @@ _BATCH_SIZE = 500
 _IS_KNOWN = FINDINGS.c.kind.in_([kind.value for kind in FindingKind])
 
 
-class _StoredChanges(msgspec.Struct):
-    """The body of a row in ``FINDING_CHANGES``."""
+class _StoredDetails(msgspec.Struct, omit_defaults=True):
+    """The body of a row in ``FINDING_CHANGES``: the fields of a finding that have no column."""
 
-    changes: tuple[str, ...]
+    changes: tuple[str, ...] = ()
+    cause: str | None = None
+    needs_manual_fix: bool = False
 
 
 class FindingCounts(NamedTuple):
@@ -105,7 +107,7 @@ class FindingStore:
             _update_findings(connection, resolved_ids, resolved_at=now)
             is_expired = _IS_KNOWN & (FINDINGS.c.resolved_at < now - _RETENTION.total_seconds())
             connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
-            _save_changes(connection, findings_by_id)
+            _save_details(connection, findings_by_id)
 
         # A sync and the watcher may insert the same finding concurrently.
         self.database.write(save_and_resolve, retry_on_conflict=True)
@@ -260,6 +262,7 @@ def _finding_to_row(finding: Finding) -> dict[str, Any]:
 
 
 def _row_to_finding(row: Any) -> StoredFinding:
+    details = msgspec.convert({} if row.body is None else decompress_json(row.body), _StoredDetails)
     return StoredFinding(
         environment=row.environment,
         kind=FindingKind(row.kind),
@@ -269,23 +272,23 @@ def _row_to_finding(row: Any) -> StoredFinding:
         level=row.level or None,
         key=row.key or None,
         count=row.count,
-        changes=() if row.body is None else msgspec.convert(decompress_json(row.body), _StoredChanges).changes,
+        **msgspec.structs.asdict(details),
         first_seen_at=datetime.fromtimestamp(row.first_seen, UTC),
         last_seen_at=datetime.fromtimestamp(row.last_seen, UTC),
         resolved_at=None if row.resolved_at is None else datetime.fromtimestamp(row.resolved_at, UTC),
     )
 
 
-def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
-    """Store the file differences for the given findings, and delete the rows left over from deleted findings."""
+def _save_details(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
+    """Store the details of the given findings, and delete the rows left over from deleted findings."""
     finding_ids = list(findings_by_id)
     for start in range(0, len(finding_ids), _BATCH_SIZE):
         in_batch = FINDING_CHANGES.c.finding.in_(finding_ids[start : start + _BATCH_SIZE])
         connection.execute(sa.delete(FINDING_CHANGES).where(in_batch))
     rows = [
-        {"finding": finding_id, "body": compress_json(msgspec.to_builtins(_StoredChanges(finding.changes)))}
+        {"finding": finding_id, "body": compress_json(body)}
         for finding_id, finding in findings_by_id.items()
-        if finding.changes
+        if (body := msgspec.to_builtins(msgspec.convert(finding, _StoredDetails, from_attributes=True)))
     ]
     if rows:
         connection.execute(sa.insert(FINDING_CHANGES), rows)

@@ -52,6 +52,7 @@ def build_identity_headers(roles: str, name: str = "zo\u00eb") -> dict[str, str]
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:'cgi' is deprecated")  # WebOb imports it.
 @pytest.mark.parametrize("name", ["zo\u00eb", "zo\u00c3\u00ab", "\u0416\u0443\u043a"])
 def test_real_middleware_passes_names_unchanged(monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     user = {"id": "1", "name": name, "domain": {"id": "default", "name": "Default"}}

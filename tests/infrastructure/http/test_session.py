@@ -10,6 +10,7 @@ from configdb_sync.configdb.client import api_paths
 from configdb_sync.configdb.client.connect import CONFIGDB
 from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.errors import (
+    FULL_DISK_HINT,
     AccessError,
     ConflictError,
     ConnectionLostError,
@@ -189,3 +190,26 @@ def test_each_call_may_renew_the_token() -> None:
     for _ in range(40):
         assert session.call(GET) == OK
     assert len(transport.requests) < 80
+
+
+def test_full_disk_is_recognized_by_its_header_and_not_retried() -> None:
+    transport, session = create_session(json_response(503, '{"msg": "any words"}', x_configdb_disk_full="true"))
+    with pytest.raises(UnavailableError) as exc_info:
+        session.call(GET)
+    assert (exc_info.value.is_disk_full, exc_info.value.hint, len(transport.requests)) == (True, FULL_DISK_HINT, 1)
+    _, session = create_session(json_response(503, f'{{"msg": "{FULL_DISK_HINT}"}}'), OK)
+    assert session.call(GET) == OK
+
+
+def test_same_failure_at_different_urls_has_one_cause() -> None:
+    failures = (ConnectionLostError("x"), *(json_response(500, f'{{"msg": "{text}"}}') for text in "ab"))
+    causes = set()
+    for failure in failures:
+        for node in ("alpha", "beta"):
+            _, session = create_session(
+                failure.detach() if isinstance(failure, ConnectionLostError) else failure, attempts=1
+            )
+            with pytest.raises(UnavailableError, match=node) as exc_info:
+                session.call(ApiCall("GET", f"/nodes/{node}"))
+            causes.add(exc_info.value.cause_id)
+    assert len(causes) == len(failures)

@@ -318,6 +318,7 @@ class RemoteEnvironment:
                 f"hierarchy level {name!r} is {value!r} for both this node and node {owner_id}; they would share data",
                 hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'. If the other node"
                 " was removed or renamed, either sync all nodes or set `nailgun`, so that the sync sees it is gone",
+                cause=f"shared level {name}={value}",
             )
 
     def require_data_sources(self, data_sources: Iterable[str]) -> None:

@@ -41,6 +41,7 @@ class NodeIdentifier:
             raise NodeError(
                 f"the node's files have uid {facts.uid}, but they were read from node {snapshot.node_id}",
                 hint="restore the files that belong to this node; nothing was changed",
+                cause="wrong uid",
                 file=base_files,
             )
         if facts.environment != self.run.options.environment:
@@ -56,6 +57,7 @@ class NodeIdentifier:
                 raise NodeError(
                     f"the node's files have the hostname {facts.hostname}, but Nailgun knows it as {facts.fqdn}",
                     hint="remove the `hostname` key, which Fuel does not write; nothing was changed",
+                    cause="wrong hostname",
                     file=base_files,
                 )
 

@@ -93,6 +93,7 @@ def get_agent_error(outcome: Outcome) -> NodeError | None:
         return NodeError(
             f"the agent failed: {escape_name(redact_ruby_strings(outcome.text)) or 'no message'} (code {outcome.code})",
             hint="see /var/log/mcollective.log on the node",
+            cause=f"agent failure {outcome.code}",  # Its message may name the node or a temporary file.
             node=outcome.identity,
         )
     return None
