@@ -41,7 +41,7 @@ from configdb_sync.operations.findings.model import (
     is_irreversible,
 )
 from configdb_sync.operations.status.export import StatusExport
-from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
+from configdb_sync.operations.status.views.environments import EnvironmentStatus, EnvironmentSummary
 
 
 class StatusOutput(msgspec.Struct):

@@ -37,7 +37,7 @@ from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from configdb_sync.infrastructure.store.records import _StoredRecord
 from configdb_sync.operations.backup.archive import BackupManifest
-from configdb_sync.operations.findings.store import _StoredChanges
+from configdb_sync.operations.findings.store import _StoredDetails
 from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import thaw
 
@@ -89,7 +89,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
             *_describe_database(state / "configdb-sync.sqlite"),
             *_describe_types(
                 records=_StoredRecord,
-                changes=_StoredChanges,
+                changes=_StoredDetails,
                 reports=ReportOutput,
                 tracked=TrackedNode,
                 rollouts=JournalEntry,

@@ -121,7 +121,7 @@ def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) 
         if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
             raise build_damage_error(parsed_url, kind.description, reason)
         if needs_space and database.check_health() != "ok":
-            raise StateError(f"the disk of {kind.description} is full", hint=FULL_DISK_HINT)
+            raise StateError(f"the disk of {kind.description} is full", hint=FULL_DISK_HINT, is_disk_full=True)
 
 
 def _verify_pages(url: sa.URL, description: str) -> None:

@@ -12,8 +12,8 @@ from wsgiref.types import WSGIEnvironment
 
 import msgspec
 
+from configdb_sync.basics.common.urls import is_loopback_host
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.infrastructure.http.listen_address import is_loopback_host
 from configdb_sync.infrastructure.web.access import Access, Caller, get_request_token
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_query, parse_target

@@ -31,6 +31,8 @@ class ProblemOutput(Struct, frozen=True):
     file: str | None
     phase: str | None
     request_id: str | None
+    cause: str | None = None
+    """What the error has in common with the same error elsewhere, if the message names its location."""
 
     @classmethod
     def from_error(cls, error: ConfigDBSyncError) -> Self:
@@ -44,6 +46,7 @@ class ProblemOutput(Struct, frozen=True):
             file=error.file,
             phase=error.phase,
             request_id=error.request_id,
+            cause=error.cause,
         )
 
 

@@ -29,7 +29,6 @@ from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
-from configdb_sync.errors import identify_cause
 from configdb_sync.operations.findings.model import (
     DRIFT_CHOICES,
     Finding,
@@ -219,7 +218,7 @@ def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput
     """Group the problems that differ only in where they occurred."""
     problems_by_cause = defaultdict(list)
     for problem in problems:
-        problems_by_cause[identify_cause(problem.message, problem.hint)].append(problem)
+        problems_by_cause[problem.cause or problem.message].append(problem)
     return list(problems_by_cause.values())
 
 
