@@ -1,9 +1,8 @@
 """Serialize values as YAML that every version of Psych, Ruby's YAML library, reads back unchanged.
 
 By default, strings are double-quoted on one line, and other scalars are unquoted. Tests against Ruby show that no other
-style preserves every type and string. Unprintable characters are escaped, because a raw
-U+2028 or U+0085 would be folded into a space. A caller can ask for another style, which is used only for the strings
-that are safe in that style.
+style preserves every type and string. Unprintable characters are escaped, because a raw U+2028 or U+0085 would be
+folded into a space. A caller can ask for another style, which is used only for the strings that are safe in that style.
 """
 
 from __future__ import annotations

@@ -157,6 +157,7 @@ class BusRpc(Rpc):
             while nodes.has_pending:
                 if connection is None:
                     connection = self._pool.acquire(call.timeout if lost_connections else 0.0)
+                    # Replies to a lost connection's queue may never arrive, so each connection sends a new request.
                     call.reply_filter.request_id, call.reply_filter.ping_id = (
                         generate_message_id(),
                         generate_message_id(),

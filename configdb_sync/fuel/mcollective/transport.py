@@ -214,6 +214,7 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         limits: BusLimits,
         clock: MonotonicClock,
     ) -> None:
+        # Message bodies are binary Marshal data, which decoding as text would corrupt.
         super().__init__(auto_decode=False)
         self.set_listener("inbox", inbox)
         self.vhost = vhost

@@ -1,5 +1,4 @@
-"""A service's option is masked by its own name, and every option that OpenStack calls secret is
-masked."""
+"""A service's option is masked by its own name, and every option that OpenStack calls secret is masked."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from configdb_sync.core.overrides.archive import HistoryArchive
 from configdb_sync.core.overrides.history_entries import ArchivedChange, BlockChange, Change
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.purge import purge_rules
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import UnavailableError
 from configdb_sync.tenants.reconcile import find_adoptable_definitions
@@ -238,4 +238,4 @@ def test_change_concerns_overlapping_keys(changed_key: str, key: str, *, expecte
 def test_accepted_conditional_write_is_not_read_back(storage: OverrideStorage, monkeypatch: pytest.MonkeyPatch) -> None:
     document, etag = storage.read_rules_document()
     monkeypatch.delattr(OverrideStorage, "read_rules_document")
-    assert storage.write_rules(rules.NO_RULES.apply(build_change()), document, etag)
+    assert storage.write_rules(NO_RULES.apply(build_change()), document, etag)

@@ -35,7 +35,7 @@ def call_nodes(rpc: BusRpc, *identities: str, timeout: float = 60) -> list[objec
     return list(rpc.call("a", "b", {}, identities or ("1",), timeout=timeout))
 
 
-def test_b01_binary_bodies_arrive_unchanged() -> None:
+def test_binary_bodies_arrive_unchanged() -> None:
     marshaled_bytes = bytes.fromhex("04082206ff")
 
     def send_binary_messages(peer: Peer) -> None:
@@ -69,7 +69,7 @@ def test_other_stomp_version_is_rejected(version: str | None) -> None:
         BusRpc(broker.build_settings()).discover(timeout=1)
 
 
-def test_b02_silent_broker_times_out() -> None:
+def test_silent_broker_times_out() -> None:
 
     def stay_silent(peer: Peer) -> None:
         peer.read()
@@ -86,7 +86,7 @@ def test_b02_silent_broker_times_out() -> None:
     assert get_exit_code(error.value) is ExitCode.NODES
 
 
-def test_b02_connect_timeout_covers_the_whole_handshake() -> None:
+def test_connect_timeout_covers_the_whole_handshake() -> None:
 
     def send_newlines_slowly(peer: Peer) -> None:
         while True:
@@ -109,7 +109,7 @@ def refuse_login(peer: Peer) -> None:
     peer.read()
 
 
-def test_b03_rejected_login_is_reported_and_not_retried() -> None:
+def test_rejected_login_is_reported_and_not_retried() -> None:
     """The error has the broker's message but not the password, although the broker keeps the socket open."""
     with run_broker(refuse_login) as broker:
         with pytest.raises(LoginRefusedError) as error, BusRpc(broker.build_settings(attempts=5)) as rpc:
@@ -158,7 +158,7 @@ def test_non_stomp_peer_raises_bus_error(noise: bytes) -> None:
         call_nodes(rpc, timeout=0.5)
 
 
-def test_b17_refused_connection_is_retried_and_the_error_names_the_options() -> None:
+def test_refused_connection_is_retried_and_the_error_names_the_options() -> None:
     with socket.socket() as sock:
         sock.bind(("127.0.0.1", 0))
         port = sock.getsockname()[1]
@@ -171,7 +171,7 @@ def test_b17_refused_connection_is_retried_and_the_error_names_the_options() -> 
     assert "--mco-connect-limit and --mco-attempts" in str(error.value)
 
 
-def test_b17_unresponsive_host_times_out() -> None:
+def test_unresponsive_host_times_out() -> None:
     """A listener with a full backlog drops SYN packets, like a firewall."""
     with socket.socket() as listener, socket.socket() as first, socket.socket() as second:
         listener.bind(("127.0.0.1", 0))
@@ -327,7 +327,7 @@ def test_time_outside_receive_does_not_count_as_missed_heartbeats() -> None:
     assert message is not None
 
 
-def test_b16_reply_arriving_at_the_heartbeat_deadline_is_read() -> None:
+def test_reply_arriving_at_the_heartbeat_deadline_is_read() -> None:
     """In each round, the end of the reply arrives just before the heartbeat timeout."""
     clock = FrozenClock()
     frame_bytes = b"MESSAGE\ncontent-length:1000\n\n" + b"\0" * 1000 + b"\0"

@@ -91,7 +91,7 @@ def test_call_each_sends_different_inputs() -> None:
     assert sizes["2"] - sizes["1"] > 990  # the contents differ by 999 bytes
 
 
-def test_b04_reconnect_resends_only_to_pending_nodes() -> None:
+def test_reconnect_resends_only_to_pending_nodes() -> None:
     """The resent requests have a new ID, so a reply to the old ID counts as late."""
     original_requests: list[ReceivedFrame] = []
     resent_requests: list[ReceivedFrame] = []
@@ -121,7 +121,7 @@ def test_b04_reconnect_resends_only_to_pending_nodes() -> None:
     assert counts.late >= 1
 
 
-def test_b04_requests_are_resent_once_nodes_have_reconnected() -> None:
+def test_requests_are_resent_once_nodes_have_reconnected() -> None:
     """The broker drops messages to a node that has not reconnected yet."""
     resent_requests = []
     clock = FastForwardClock()
@@ -194,7 +194,7 @@ def test_replies_that_arrive_while_the_caller_is_busy_are_accepted() -> None:
     assert [type(outcome) for outcome in outcomes] == [Reply] * 20
 
 
-def test_b04_only_reconnects_without_progress_count_toward_the_limit() -> None:
+def test_only_reconnects_without_progress_count_toward_the_limit() -> None:
     """The call finishes even though the connection drops after every reply."""
 
     def reply_once(peer: Peer) -> None:
@@ -213,7 +213,7 @@ def test_b04_only_reconnects_without_progress_count_toward_the_limit() -> None:
     assert counts.lost_connections >= 7
 
 
-def test_b04_login_is_retried_while_the_broker_restarts() -> None:
+def test_login_is_retried_while_the_broker_restarts() -> None:
     """This applies only to a reconnect. On the first connection, a rejected login is final."""
 
     def drop_connection(peer: Peer) -> None:
@@ -238,7 +238,7 @@ def test_b04_login_is_retried_while_the_broker_restarts() -> None:
         call_nodes(broker, "1", "2", timeout=60, clock=clock, connect_timeout=600)
 
 
-def test_b04_call_fails_after_too_many_reconnects() -> None:
+def test_call_fails_after_too_many_reconnects() -> None:
     def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
@@ -249,7 +249,7 @@ def test_b04_call_fails_after_too_many_reconnects() -> None:
     assert error.value.phase == "call"
 
 
-def test_b08_duplicate_reply_does_not_hide_a_silent_node() -> None:
+def test_duplicate_reply_does_not_hide_a_silent_node() -> None:
     clock = FastForwardClock()
 
     def reply_twice(peer: Peer) -> None:
@@ -286,7 +286,7 @@ def test_unsolicited_forged_and_late_replies_are_counted_and_discarded() -> None
     assert counts == ReplyCounts(unsolicited=1, forged=1, late=1)
 
 
-def test_b10_unreadable_message_fails_only_its_node() -> None:
+def test_unreadable_message_fails_only_its_node() -> None:
     clock = FastForwardClock()
 
     def truncate_reply(peer: Peer) -> None:
@@ -320,7 +320,7 @@ def test_b10_unreadable_message_fails_only_its_node() -> None:
         dumps("OK"),
     ],
 )
-def test_b15_unreadable_body_fails_its_node_immediately(body: bytes) -> None:
+def test_unreadable_body_fails_its_node_immediately(body: bytes) -> None:
     """The signature is valid, so the reply is genuine and there is no point in waiting for another."""
 
     def reply_with_body(peer: Peer) -> None:
@@ -356,7 +356,7 @@ def test_oversized_reply_fails_only_its_node() -> None:
     assert counts == ReplyCounts(unreadable=1)
 
 
-def test_b11_ttl_is_sent_and_mentioned_on_timeout() -> None:
+def test_ttl_is_sent_and_mentioned_on_timeout() -> None:
     requests: list[Envelope] = []
 
     def record_requests(peer: Peer) -> None:
@@ -389,13 +389,13 @@ def reply_in_base64(peer: Peer, clock: FastForwardClock | None = None) -> None:
             clock.advance()
 
 
-def test_b13_base64_is_used_in_both_directions() -> None:
+def test_base64_is_used_in_both_directions() -> None:
     with run_broker(reply_in_base64) as broker:
         outcomes, _ = call_nodes(broker, "1", base64=True)
     assert isinstance(outcomes["1"], Reply)
 
 
-def test_b13_unexpected_base64_names_the_setting() -> None:
+def test_unexpected_base64_names_the_setting() -> None:
     clock = FastForwardClock()
     with run_broker(lambda peer: reply_in_base64(peer, clock)) as broker:
         outcomes, counts = call_nodes(broker, "1", clock=clock)
@@ -405,7 +405,7 @@ def test_b13_unexpected_base64_names_the_setting() -> None:
     assert counts == ReplyCounts(unreadable=1)
 
 
-def test_b13_missing_base64_names_the_setting() -> None:
+def test_missing_base64_names_the_setting() -> None:
     clock = FastForwardClock()
 
     def reply_without_base64(peer: Peer) -> None:
@@ -421,7 +421,7 @@ def test_b13_missing_base64_names_the_setting() -> None:
     assert "plugin.rabbitmq.base64 is set" in outcomes["1"].reason
 
 
-def test_b18_silent_node_does_not_affect_the_others() -> None:
+def test_silent_node_does_not_affect_the_others() -> None:
     clock = FastForwardClock()
 
     def reply_selectively(peer: Peer) -> None:

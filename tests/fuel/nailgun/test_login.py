@@ -111,7 +111,7 @@ KEYSTONE_PATHS = ("/keystone", "/keystone/", "/keystone/v3", "/keystone/v3/", "/
 
 @pytest.mark.parametrize("path", [*KEYSTONE_PATHS, None])
 def test_configured_auth_url_is_used_instead_of_the_advertised_one(nailgun: Nailgun, path: str | None) -> None:
-    """V3 and v2.0 on all releases. The default is the Keystone behind Nailgun's web server."""
+    """This holds for v3 and v2.0 on all releases. The default is the Keystone behind Nailgun's web server."""
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}{path}"}
     if path is None:
         del environ["OS_AUTH_URL"]

@@ -167,7 +167,7 @@ def test_override_file_is_created_and_removed(
 def test_secrets_stay_out_of_process_lists_and_output(
     lab: Laboratory, nodes_dir: Path, run_over_bus: Callable[..., Any], cli: CommandLine, tmp_path: Path
 ) -> None:
-    """The daemon's log on the node is outside our control, which is documented."""
+    """The daemon's log on the node is not checked, because it is outside our control, as documented."""
     assert run_over_bus("sync").code == 0
     target_options = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
     secret_options = ("--key", "canary_password", "--value-file", "-", "--type", "str")
@@ -266,7 +266,7 @@ def test_file_changed_after_reading_is_not_overwritten(nodes_dir: Path, nodes: M
 
 @pytest.mark.long
 def test_concurrent_reader_sees_only_complete_files(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
-    """Over the bus and through the symlink."""
+    """The file is written over the bus and through the symlink."""
     file = read_file(nodes, "astute.yaml")
     valid_digests = {file.sha256}
     path = nodes_dir / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"

@@ -530,8 +530,7 @@ def test_repeated_requests_are_idempotent(node_dir: Path, path: str) -> None:
 def test_resent_command_does_not_touch_the_verified_file(
     node_dir: Path, tmp_path: Path, path: str, installer: str
 ) -> None:
-    """Just before the file is installed, a copy of the command starts to unpack the upload and gets no
-    further."""
+    """Just before the file is installed, a copy of the command starts to unpack the upload and gets no further."""
     resent_dir = tmp_path / "resent"
     resent_dir.mkdir()
     # This kills only the copy, because setsid gives it a process group of its own.

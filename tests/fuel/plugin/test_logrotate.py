@@ -1,4 +1,4 @@
-"""Logrotate rotates the usage log of a running service without losing a line."""
+"""``logrotate`` rotates the usage log of a running service without losing a line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Withhold changes that remove too many keys, until the operator approves them."""
+"""Withhold changes that remove too many keys, until the operator approves them.
+
+A response can be successful but empty, and a file can be truncated. Without this check, either would empty the other
+side.
+"""
 
 from __future__ import annotations
 

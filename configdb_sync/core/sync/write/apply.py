@@ -2,8 +2,8 @@
 
 A file is written only if ConfigDB's effective data matches the prediction in the plan.
 
-This step also saves the sync records, the rendered rules and the Hiera hierarchy, and collects the
-data for deployment tracking and for skipping unchanged nodes.
+This step also saves the sync records, the rendered rules and the Hiera hierarchy, and collects the data for deployment
+tracking and for skipping unchanged nodes.
 """
 
 from __future__ import annotations
