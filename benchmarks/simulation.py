@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from tests.support.simulator.bus import Simulator
 from tests.support.simulator.faults import parse_faults

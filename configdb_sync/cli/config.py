@@ -14,7 +14,7 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import is_secret_path
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
 from configdb_sync.cli.formats import output_option

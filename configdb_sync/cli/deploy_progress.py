@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 
-from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.common.wording import format_count, format_node_ids
+from configdb_sync.basics.common.wording import format_count, format_names, format_node_ids
 from configdb_sync.cli.output import show_notes
 from configdb_sync.cli.progress import BarProgress, can_show_bar
 from configdb_sync.core.deploy.execute.rollout import RolloutListener

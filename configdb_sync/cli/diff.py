@@ -11,9 +11,8 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
-from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values, format_value
-from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.common.wording import format_count, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.cli.help import command, is_quiet, set_hint_environment
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff

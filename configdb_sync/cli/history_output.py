@@ -11,8 +11,8 @@ import msgspec
 
 from configdb_sync.api.history import RunNode, StoredRun
 from configdb_sync.basics.common.hints import add_environment
-from configdb_sync.basics.common.names import format_level_path, format_names, sanitize_line
-from configdb_sync.basics.common.wording import format_count, format_problems
+from configdb_sync.basics.common.names import format_level_path
+from configdb_sync.basics.common.wording import format_count, format_names, format_problems, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.formats import DATA_FORMATS, show_json
 from configdb_sync.cli.help import set_hint_environment

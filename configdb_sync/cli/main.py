@@ -12,8 +12,8 @@ import click
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.jsonvalues import is_valid_unicode
-from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.package import __version__
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.cli import output, shell, streams
 from configdb_sync.cli.help import SETTINGS_REFERENCE, CommandTable, LazyGroup
 from configdb_sync.errors import ConfigDBSyncError

@@ -14,8 +14,8 @@ import msgspec
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import KnownNode
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.names import Note, format_level_path, format_names, sanitize_line
-from configdb_sync.basics.common.wording import format_count, format_problems
+from configdb_sync.basics.common.names import format_level_path
+from configdb_sync.basics.common.wording import Note, format_count, format_names, format_problems, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli import execution
 from configdb_sync.cli.formats import output_option, show_json, show_json_with_hints

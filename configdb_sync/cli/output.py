@@ -14,7 +14,7 @@ from typing import TextIO
 import click
 
 from configdb_sync.basics.common.masking import contains_mask
-from configdb_sync.basics.common.names import Note, sanitize_line
+from configdb_sync.basics.common.wording import Note, sanitize_line
 from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
 from configdb_sync.errors import SettingsError
 

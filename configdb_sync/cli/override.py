@@ -14,9 +14,8 @@ import msgspec
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT
-from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.value_format import format_value
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.wording import format_names, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup

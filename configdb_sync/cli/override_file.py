@@ -12,8 +12,7 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.common.wording import format_count, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import DocumentedCommand

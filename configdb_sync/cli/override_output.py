@@ -11,9 +11,16 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import Note, format_names, natural_sort_key, sanitize_line
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.value_format import format_distinct_values, format_value
-from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems
+from configdb_sync.basics.common.wording import (
+    Note,
+    format_count,
+    format_names,
+    format_node_ids,
+    format_problems,
+    sanitize_line,
+)
 from configdb_sync.basics.hiera.keys import format_key, format_option_key, get_option_title
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes

@@ -12,8 +12,9 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.basics.common.names import format_level_path, sanitize_line
+from configdb_sync.basics.common.names import format_level_path
 from configdb_sync.basics.common.value_format import format_value
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key, format_option_key
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.cli.formats import output_option, show_json_with_hints

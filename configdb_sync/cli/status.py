@@ -14,8 +14,7 @@ from configdb_sync.api.status import export_status
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
-from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.wording import format_names, format_node_ids
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,

@@ -15,7 +15,7 @@ import click
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.keys import KeyedOutput, format_key
 from configdb_sync.cli.formats import DATA_FORMATS, F, output_option, show_json
 from configdb_sync.cli.output import get_terminal_width, show_data, show_message

@@ -17,8 +17,7 @@ from configdb_sync.api.tenants import Tenants, render_policy_sample, validate_po
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.names import sanitize_line
-from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.common.wording import format_count, sanitize_line
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.cli.formats import F, output_option, show_json
 from configdb_sync.cli.help import CommandGroup

@@ -16,9 +16,8 @@ from configdb_sync.api.watch import Watcher
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
-from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.times import parse_duration
-from configdb_sync.basics.common.wording import format_count, group_by_line
+from configdb_sync.basics.common.wording import format_count, format_names, group_by_line, sanitize_line
 from configdb_sync.cli.help import command, is_quiet, replace_parameter_names, set_hint_environment
 from configdb_sync.cli.options import (
     SYNC_SETTINGS,

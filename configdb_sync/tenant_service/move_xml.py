@@ -7,7 +7,7 @@ from xml.etree import ElementTree as ET
 
 import msgspec
 
-from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.tenant_service.representations import Move, MoveCounts
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_url

@@ -8,7 +8,7 @@ from wsgiref.handlers import format_date_time
 import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
-from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.infrastructure.web.requests import compute_etag
 from configdb_sync.infrastructure.web.responses import HeaderLines
 from configdb_sync.tenants import lifecycle

@@ -11,7 +11,7 @@ from msgspec import UNSET
 
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.overrides.export import build_entry
 from configdb_sync.core.overrides.file import Entry

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, FORMER_HOMES, HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import (
     ConcurrentPurgeError,

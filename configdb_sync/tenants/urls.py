@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.tenants.paths import ResourcePath
 
 API_ROOT = "/v1.0"

@@ -27,7 +27,7 @@ from rich.text import Text
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import is_secret_path
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.core.inventory.nodes import Node

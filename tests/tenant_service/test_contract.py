@@ -16,7 +16,7 @@ import pytest
 from werkzeug.test import run_wsgi_app
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.web.access import OpenAccess

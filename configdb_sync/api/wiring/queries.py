@@ -10,7 +10,7 @@ from pathlib import Path
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.data_source_config import combine_entries
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import KeyPath, get_option_title

@@ -22,7 +22,8 @@ from typing import TYPE_CHECKING, ClassVar, NoReturn
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import Document
-from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Node

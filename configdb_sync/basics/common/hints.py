@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 
 MAX_MESSAGE_LENGTH = 600
 SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s(?P<arguments>[^`]+))`")

@@ -1,13 +1,9 @@
-"""Reserved names in ConfigDB, and helpers that sort and format names."""
+"""The names that configdb-sync uses in ConfigDB: reserved names, component names and level paths."""
 
 from __future__ import annotations
 
-import difflib
 import hashlib
-import re
 from collections.abc import Iterable
-from functools import lru_cache
-from urllib.parse import quote_from_bytes
 
 MAX_NAME_LENGTH = 128
 """The longest name or level value that ConfigDB stores. This is the width of tuning-box's columns."""
@@ -49,42 +45,6 @@ LevelPath = tuple[tuple[str, str], ...]
 """``(level, value)`` pairs, outermost first, such as ``(("nodes", "46"),)``. The root is ``()``."""
 
 _DIGEST_LENGTH = 32
-_SAME_LETTERS_SIMILARITY = 0.9
-_MAX_SUGGESTIONS = 5
-_DIGITS = re.compile(r"([0-9]+)")
-
-
-class Note(str):
-    """An informational line of output, as opposed to a result or an error. ``--quiet`` suppresses it."""
-
-    __slots__ = ()
-
-
-def find_similar_names(name: str, candidates: Iterable[str], min_similarity: float = 0.6) -> dict[str, float]:
-    """Return likely corrections for a misspelled name, best match first, each with a similarity from 0 to 1."""
-    names = list(dict.fromkeys(candidates))
-    matches = difflib.get_close_matches(name, names, _MAX_SUGGESTIONS, min_similarity)
-    similarities = {match: difflib.SequenceMatcher(None, match, name).ratio() for match in matches}
-    # difflib looks for common substrings, so it misses short words with swapped letters or a different case.
-    letters = sorted(name.casefold())
-    for candidate in names:
-        if len(candidate) == len(name) and sorted(candidate.casefold()) == letters:
-            similarities[candidate] = max(similarities.get(candidate, 0), _SAME_LETTERS_SIMILARITY)
-    return dict(sorted(similarities.items(), key=lambda item: -item[1])[:_MAX_SUGGESTIONS])
-
-
-def suggest_names(name: str, candidates: Iterable[str]) -> str:
-    """Return ``did you mean a or b? `` for a misspelled name, or an empty string if no candidate is similar."""
-    matches = find_similar_names(name, candidates)
-    return f"did you mean {' or '.join(matches)}? " if matches else ""
-
-
-def format_names(names: Iterable[str]) -> str:
-    """Join names with commas. If there are more than ten, show the first ten and the total number of names."""
-    name_list = list(names)
-    if len(name_list) <= 10:
-        return ", ".join(name_list)
-    return f"{', '.join(name_list[:10])}, ... ({len(name_list)})"
 
 
 def format_component_name(tenant_id: str, environment_id: int) -> str:
@@ -130,43 +90,3 @@ def parse_level_path(path: str) -> LevelPath:
     """Parse a path such as ``/nodes/n1/`` into ``(level, value)`` pairs. Names and values never contain a slash."""
     segments = path.strip("/").split("/") if path != "/" else []
     return tuple(zip(segments[::2], segments[1::2], strict=True))
-
-
-def natural_sort_key(name: str) -> tuple[tuple[str | tuple[int, str], ...], str]:
-    """Return a sort key that orders numbers by value, so that ``2`` comes before ``10``.
-
-    Numbers sort before other names. Names with the same numeric value, such as ``07`` and ``7``, never tie, so their
-    order does not depend on the input order.
-    """
-    chunks = _DIGITS.split(name)
-    return tuple(_numeric_sort_key(chunk) if index % 2 else chunk for index, chunk in enumerate(chunks)), name
-
-
-def _numeric_sort_key(digits: str) -> tuple[int, str]:
-    # int() rejects strings with thousands of digits.
-    significant_digits = digits.lstrip("0")
-    return len(significant_digits), significant_digits
-
-
-def sanitize_line(text: str, max_length: int | None = None) -> str:
-    """Escape unprintable characters so that the text stays on one line, and truncate it to ``max_length``."""
-    escaped_text = "".join(character if character.isprintable() else _escape_character(character) for character in text)
-    return (
-        escaped_text if max_length is None or len(escaped_text) <= max_length else f"{escaped_text[: max_length - 1]}…"
-    )
-
-
-def _escape_character(character: str) -> str:
-    code_point = ord(character)
-    return f"\\u{code_point:04x}" if code_point < 0x10000 else f"\\U{code_point:08x}"
-
-
-@lru_cache(maxsize=1024)  # a response repeats its tenant's name in several links
-def percent_encode(text: str) -> str:
-    """Percent-encode a URL path segment or query value.
-
-    The segments ``.`` and ``..`` are encoded too, because HTTP clients would otherwise resolve them as relative paths.
-    """
-    if text in {".", ".."}:
-        return text.replace(".", "%2E")
-    return quote_from_bytes(text.encode("utf-8"), safe="~")

@@ -1,11 +1,12 @@
-"""Validation and redaction of server URLs, and the rule for following a redirect to HTTPS."""
+"""Validation, encoding and redaction of URLs, and the rule for following a redirect to HTTPS."""
 
 from __future__ import annotations
 
 import ipaddress
 import re
 import secrets
-from urllib.parse import SplitResult, urlsplit, urlunsplit
+from functools import lru_cache
+from urllib.parse import SplitResult, quote_from_bytes, urlsplit, urlunsplit
 
 REDIRECT_STATUSES = frozenset({301, 302, 303, 307, 308})
 _CACHE_BUSTER = re.compile(r"[?&]_=[0-9a-f]{16}\Z")
@@ -83,3 +84,14 @@ def get_https_origin(url: str, location: str) -> str | None:
     if (target.path, target.query) != (source.path, source.query):
         return None
     return urlunsplit(("https", target.netloc, "", "", ""))
+
+
+@lru_cache(maxsize=1024)  # a response repeats its tenant's name in several links
+def percent_encode(text: str) -> str:
+    """Percent-encode a URL path segment or query value.
+
+    The segments ``.`` and ``..`` are encoded too, because HTTP clients would otherwise resolve them as relative paths.
+    """
+    if text in {".", ".."}:
+        return text.replace(".", "%2E")
+    return quote_from_bytes(text.encode("utf-8"), safe="~")

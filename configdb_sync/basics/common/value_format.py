@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 
 MAX_VALUE_LENGTH = 100
 _ELLIPSIS = "…"

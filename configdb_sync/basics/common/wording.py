@@ -1,4 +1,4 @@
-"""Shared helpers that format counts, node lists and problems for output."""
+"""Shared helpers that format counts, names, node lists and problems for output."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import format_names
 from configdb_sync.errors import ConfigDBSyncError
 
 _MAX_NAMED_FILES = 3
@@ -72,3 +71,30 @@ def describe_outage(items: Collection[str]) -> str:
     The message appears in rollout plans and in findings.
     """
     return f"down since a deployment: {format_names(sorted(items))}"
+
+
+class Note(str):
+    """An informational line of output, as opposed to a result or an error. ``--quiet`` suppresses it."""
+
+    __slots__ = ()
+
+
+def format_names(names: Iterable[str]) -> str:
+    """Join names with commas. If there are more than ten, show the first ten and the total number of names."""
+    name_list = list(names)
+    if len(name_list) <= 10:
+        return ", ".join(name_list)
+    return f"{', '.join(name_list[:10])}, ... ({len(name_list)})"
+
+
+def sanitize_line(text: str, max_length: int | None = None) -> str:
+    """Escape unprintable characters so that the text stays on one line, and truncate it to ``max_length``."""
+    escaped_text = "".join(character if character.isprintable() else _escape_character(character) for character in text)
+    return (
+        escaped_text if max_length is None or len(escaped_text) <= max_length else f"{escaped_text[: max_length - 1]}…"
+    )
+
+
+def _escape_character(character: str) -> str:
+    code_point = ord(character)
+    return f"\\u{code_point:04x}" if code_point < 0x10000 else f"\\U{code_point:08x}"

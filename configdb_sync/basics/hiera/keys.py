@@ -8,7 +8,9 @@ from typing import TypeAlias
 
 import msgspec
 
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names, sanitize_line, suggest_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.suggestions import find_similar_names, suggest_names
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, FUEL_10_NAMES, OPTION_FILES, OTHER_FILE_TYPES
 from configdb_sync.errors import SettingsError
 

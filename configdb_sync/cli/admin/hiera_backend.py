@@ -12,7 +12,7 @@ import msgspec
 from configdb_sync.api.admin.hiera_backend import BackendRemoval, remove_hiera_backend
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (

@@ -7,7 +7,8 @@ from typing import TypeAlias
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, suggest_names
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import (
     VALUES,

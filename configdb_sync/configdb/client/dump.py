@@ -19,9 +19,10 @@ import msgspec
 
 from configdb_sync.basics.common import failpoints, formats, jsonvalues
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
-from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.staging import create_staging_directory
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client.changes import get_stored_format, read_document, require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, Component, DocumentAddress, StoredEnvironment

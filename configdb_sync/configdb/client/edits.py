@@ -7,8 +7,8 @@ top-level key.
 from __future__ import annotations
 
 from configdb_sync.basics.common.jsonvalues import Document, Json, find_changed_paths, is_json_equal
-from configdb_sync.basics.common.names import suggest_names
 from configdb_sync.basics.common.secret_patterns import may_be_secret
+from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.errors import SettingsError
 

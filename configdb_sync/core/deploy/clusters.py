@@ -12,7 +12,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nodes.health import OSD_PREFIX, HealthSample

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_count, format_node_ids

@@ -16,8 +16,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import format_names, natural_sort_key
-from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import describe_outage, format_names, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.execute.admission import (

@@ -9,7 +9,7 @@ import logging
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.core.inventory.nodes import Node, select_nodes

@@ -6,8 +6,9 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.secret_patterns import may_be_secret
+from configdb_sync.basics.common.suggestions import find_similar_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title, parse_option_key, split_key
 from configdb_sync.basics.hiera.option_files import FILE_NAMES
 from configdb_sync.errors import SettingsError

@@ -7,7 +7,9 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.basics.common.names import LevelPath, format_names, suggest_names
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.suggestions import suggest_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.layouts import NodeFacts
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.errors import SettingsError

@@ -14,7 +14,8 @@ import msgspec
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, dumps, loads
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, natural_sort_key
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.data_source_config import check_entries
 from configdb_sync.basics.hiera.layers import BASE_SOURCES, identify_node
 from configdb_sync.basics.settings.parsers import Levels

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.fuel.nodes.option_facts import ENABLED_BACKENDS, OptionFacts, PlannedLines
 from configdb_sync.fuel.nodes.service_files import Daemon

@@ -6,7 +6,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
-from configdb_sync.basics.common.names import format_names, suggest_names
+from configdb_sync.basics.common.suggestions import suggest_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.core.inventory.keys import NotAMappingError, is_overlapping, is_prefix, replace_value
 from configdb_sync.core.overrides.history_entries import Change
 from configdb_sync.core.overrides.rule_set import RuleSet

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.core.overrides.holds import Copies
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import is_for_missing_service

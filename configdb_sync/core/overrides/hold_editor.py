@@ -28,9 +28,8 @@ from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.value_format import format_value
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.wording import format_node_ids, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves, overlaps_any
 from configdb_sync.core.overrides.failures import ChangedLeaf, ChangedValue, FailedChange, Failure

@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.overrides.node_data import NodeData, RawOverride

@@ -13,8 +13,9 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names, sanitize_line
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.value_format import format_value
+from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
 from configdb_sync.core.overrides.cinder_backends import find_wrong_section

@@ -12,7 +12,8 @@ from functools import partial
 from itertools import combinations
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
-from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import changes, edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.truth import NoTruthValue
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.overrides import edits
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor

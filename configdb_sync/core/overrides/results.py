@@ -12,8 +12,9 @@ import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_level_path, format_names
+from configdb_sync.basics.common.names import format_level_path
 from configdb_sync.basics.common.truth import NoTruthValue
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.jsonvalues import (
     hash_value,
 )
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import iter_leaves
 from configdb_sync.core.inventory.nodes import Node

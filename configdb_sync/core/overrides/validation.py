@@ -14,8 +14,9 @@ from itertools import chain
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.basics.common.masking import contains_mask, is_secret_path
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names, suggest_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.secret_patterns import may_be_secret
+from configdb_sync.basics.common.suggestions import find_similar_names, suggest_names
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.basics.hiera import path_template

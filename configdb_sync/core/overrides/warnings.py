@@ -14,7 +14,8 @@ from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, format_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import get_value, is_prefix

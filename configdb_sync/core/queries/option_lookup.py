@@ -13,9 +13,8 @@ import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_value
-from configdb_sync.basics.common.wording import group_by_line
+from configdb_sync.basics.common.wording import format_names, group_by_line, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.overrides.option_validation import mask_option_value
 from configdb_sync.core.overrides.service_options import format_option_texts

@@ -9,7 +9,9 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import LevelPath, format_names, natural_sort_key
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
 from configdb_sync.basics.hiera.lookup import MergeStrategy

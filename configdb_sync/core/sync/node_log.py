@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.errors import ConfigDBSyncError
 
 LOG = logging.getLogger("configdb_sync.core.sync")

@@ -18,7 +18,7 @@ from typing import Self
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import Serializable, dumps_canonical
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.data_sources import NodeMap
 from configdb_sync.core.inventory.nodes import Node

@@ -16,8 +16,8 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.optional_steps import Step
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
 from configdb_sync.core.inventory.storage import (
     find_missing_ids,

@@ -15,10 +15,16 @@ from enum import Enum
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.optional_steps import describe_failures
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems, group_by_line
+from configdb_sync.basics.common.wording import (
+    format_count,
+    format_names,
+    format_node_ids,
+    format_problems,
+    group_by_line,
+    sanitize_line,
+)
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.report.outcome import NodeReport, Report

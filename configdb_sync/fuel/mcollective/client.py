@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Self
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_message_id
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, BrokerConnection, BrokerPool, check_broker

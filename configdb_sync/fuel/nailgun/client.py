@@ -17,7 +17,7 @@ from urllib.parse import urlencode
 
 from configdb_sync.basics.common import urls
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.errors import (
     EnvironmentBusyError,
     EnvironmentMismatchError,

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE
 from configdb_sync.errors import NodeError, NodeFileError, SettingsError
 from configdb_sync.fuel.nodes import node_files, tree_writing

@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
-from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.pacemaker import get_resource_program, parse_cluster

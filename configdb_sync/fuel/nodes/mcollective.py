@@ -11,7 +11,7 @@ import secrets
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE
 from configdb_sync.errors import BusError, NodeError, NodeFileError, NotDeployedError

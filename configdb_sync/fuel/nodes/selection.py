@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.errors import NodeError, NotDeployedError
 from configdb_sync.fuel.nailgun.model import NailgunNode
 from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, NailgunNodeList, get_skip_reason, is_undeployed

@@ -20,7 +20,7 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.lease import process_exists, read_leases

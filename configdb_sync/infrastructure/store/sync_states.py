@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore

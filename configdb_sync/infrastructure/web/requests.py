@@ -17,7 +17,7 @@ from urllib.parse import unquote_to_bytes
 from werkzeug.http import parse_list_header
 
 from configdb_sync.basics.common.jsonvalues import DuplicateJsonKeyError
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
 
 Environ = Mapping[str, Any]

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 import msgspec
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.errors import BusError, NodeError
 from configdb_sync.fuel.mcollective.broker import check_broker

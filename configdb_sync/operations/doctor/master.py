@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.private_files import is_disk_full
 from configdb_sync.basics.common.staging import list_abandoned_directories
 from configdb_sync.basics.common.urls import get_host
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.configdb.client.client import ConfigDBClient

@@ -15,9 +15,9 @@ from msgspec.structs import replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.basics.common.names import format_names, natural_sort_key, sanitize_line
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
-from configdb_sync.basics.common.wording import describe_outage, format_node_ids
+from configdb_sync.basics.common.wording import describe_outage, format_names, format_node_ids, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.expiry import format_time

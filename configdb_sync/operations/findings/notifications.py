@@ -10,7 +10,7 @@ from datetime import timedelta
 from itertools import groupby
 
 from configdb_sync.basics.common.hints import add_environment, shorten_message
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.operations.findings.detection import abbreviate_names
 from configdb_sync.operations.findings.model import (

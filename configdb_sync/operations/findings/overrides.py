@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
-from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.holds import HoldSummary

@@ -21,7 +21,7 @@ from sqlalchemy import Connection
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 from configdb_sync.operations.findings.model import EVENT_KINDS, Finding, FindingKind, StoredFinding

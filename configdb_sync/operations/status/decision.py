@@ -16,7 +16,7 @@ from datetime import datetime
 from typing import NamedTuple
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES

@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.mcollective.bus_settings import BusSettings
 from configdb_sync.fuel.mcollective.client import BusRpc

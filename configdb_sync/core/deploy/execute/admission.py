@@ -11,8 +11,8 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 
-from configdb_sync.basics.common.names import format_names, natural_sort_key
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import format_names, format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.admission import record_failure
 from configdb_sync.core.deploy.execute.rollout import Rollout

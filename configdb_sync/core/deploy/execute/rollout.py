@@ -8,8 +8,8 @@ from typing import Protocol
 
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.optional_steps import Step, describe_failures
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor

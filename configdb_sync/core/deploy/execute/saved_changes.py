@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.errors import UnsafeError
 from configdb_sync.fuel.nailgun.model import NailgunNode, UndeployedChange

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain
 
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
 from configdb_sync.core.deploy.plan import Batch, NodeChanges

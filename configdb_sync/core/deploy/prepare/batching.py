@@ -8,7 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from configdb_sync.basics.common.names import format_names, natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
 from configdb_sync.core.deploy.plan import Batch, BatchSize, ChangedKey, NodeChanges, PlanOptions, RolloutPlan

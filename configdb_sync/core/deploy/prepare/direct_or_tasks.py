@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import ChangedKey

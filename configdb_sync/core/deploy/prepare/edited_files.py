@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.core.deploy.plan import ManualEdit, RolloutPlan
 from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys

@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TypeAlias
 
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.option_facts import OptionFacts

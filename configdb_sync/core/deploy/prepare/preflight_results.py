@@ -11,8 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import sanitize_line
-from configdb_sync.basics.common.wording import group_by_line
+from configdb_sync.basics.common.wording import group_by_line, sanitize_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle

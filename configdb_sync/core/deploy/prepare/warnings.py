@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
+from configdb_sync.basics.common.wording import describe_outage, format_names, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_consumers import list_unaffected_programs
 from configdb_sync.core.deploy.clusters import list_peers

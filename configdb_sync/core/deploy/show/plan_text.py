@@ -9,9 +9,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
 from configdb_sync.basics.common.hints import SUGGESTED_COMMAND
-from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values
-from configdb_sync.basics.common.wording import format_count, format_node_ids, group_by_line
+from configdb_sync.basics.common.wording import (
+    Note,
+    format_count,
+    format_names,
+    format_node_ids,
+    group_by_line,
+    sanitize_line,
+)
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, ManualEdit, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values

@@ -6,8 +6,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.names import Note, format_names, natural_sort_key
-from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems, group_by_line
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import (
+    Note,
+    format_count,
+    format_names,
+    format_node_ids,
+    format_problems,
+    group_by_line,
+)
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (

@@ -17,8 +17,8 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.basics.common.names import format_names, natural_sort_key
-from configdb_sync.basics.common.wording import format_node_ids, group_by_line
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import format_names, format_node_ids, group_by_line
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_degraded_items, list_peers
 from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterruptedError
 from configdb_sync.core.deploy.journal import RolloutJournal

@@ -10,8 +10,8 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.deploy.report import CheckFailedError
 

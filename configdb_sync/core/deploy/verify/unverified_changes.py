@@ -19,8 +19,8 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names, natural_sort_key, sanitize_line
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import format_names, format_node_ids, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES

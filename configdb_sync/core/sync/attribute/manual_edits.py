@@ -27,8 +27,8 @@ from configdb_sync.basics.common.jsonvalues import (
     is_json_equal,
 )
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.overrides.derived_values import GLOBALS

@@ -13,14 +13,10 @@ from functools import cached_property
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, hash_document
-from configdb_sync.basics.common.names import (
-    BOOKKEEPING_DATA_SOURCE,
-    LevelPath,
-    format_level_path,
-    format_names,
-    natural_sort_key,
-)
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, format_level_path
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
 from configdb_sync.core.overrides.derived_values import GLOBALS

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.optional_steps import Step
+from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value

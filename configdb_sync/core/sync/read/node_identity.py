@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common.jsonvalues import Document, Json
-from configdb_sync.basics.common.names import LevelPath, format_names
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.data_source_config import list_data_sources
 from configdb_sync.basics.hiera.data_sources import DataSource
 from configdb_sync.basics.hiera.layouts import Layout, NodeFacts, extract_facts, would_change_layout

@@ -11,8 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.common.wording import append_node_ids, format_count, format_problems
+from configdb_sync.basics.common.wording import append_node_ids, format_count, format_names, format_problems
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import Report

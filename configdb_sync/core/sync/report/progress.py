@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.core.sync.plan import EnvironmentChange
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.text import PrintableReport

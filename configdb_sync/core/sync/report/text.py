@@ -5,8 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from configdb_sync.basics.common.names import Note, format_names, sanitize_line
-from configdb_sync.basics.common.wording import append_node_ids, format_count, format_node_ids, format_problems
+from configdb_sync.basics.common.wording import (
+    Note,
+    append_node_ids,
+    format_count,
+    format_names,
+    format_node_ids,
+    format_problems,
+    sanitize_line,
+)
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.sync.diff import LeafChange

@@ -16,7 +16,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 

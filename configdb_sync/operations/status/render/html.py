@@ -23,9 +23,9 @@ from markupsafe import Markup
 from msgspec import UNSET
 
 from configdb_sync.basics.common.hints import add_environment
-from configdb_sync.basics.common.names import format_names, parse_level_path, sanitize_line
+from configdb_sync.basics.common.names import parse_level_path
 from configdb_sync.basics.common.package import __version__
-from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.common.wording import format_count, format_names, sanitize_line
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.tenants.urls import quote_path
 
 ROOT_URL = "/status"

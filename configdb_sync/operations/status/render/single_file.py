@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 
-from configdb_sync.basics.common.names import parse_level_path, percent_encode
+from configdb_sync.basics.common.names import parse_level_path
+from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery

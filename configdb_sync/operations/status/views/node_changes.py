@@ -10,7 +10,7 @@ from typing import Literal
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
