@@ -3,8 +3,8 @@
 ``docs/design/storage.md`` describes each format. When you change a released format, increment its version and convert
 the released versions: ConfigDB's documents in ``core.overrides.conversion``, and the databases in a migration.
 
-Reading data that has a newer format version raises an error. Without this check, an older release could mistake the
-data for damaged or empty data and overwrite it.
+Reading data that has a newer format version raises an error. Without this check, such data could be mistaken for
+damaged or empty data and be overwritten after a downgrade.
 """
 
 from __future__ import annotations
