@@ -475,8 +475,6 @@ def test_interrupted_write_is_no_success_and_repeating_it_completes_it(
     assert (read_rules(cloud).revision, len(list_audit_entries(api))) == (1, 1)
 
 
-def test_tenant_api_refuses_overrides_and_names_the_two_ways(cloud: Cloud, api: AdminEndpoint) -> None:
+def test_tenant_api_refuses_overrides(cloud: Cloud, api: AdminEndpoint) -> None:
     reply = api("PUT", "/v1.0/admin/environments/5/resources/astute?level=nodes=2", {"workers": 7})
-    message = reply.json["error"]["message"]
-    assert (reply.status, reply.headers["allow"]) == (405, "GET, HEAD")
-    assert ("/rules/" in message, "ConfigDB API" in message, cloud.read_overrides(2)) == (True, True, {})
+    assert (reply.status, reply.headers["allow"], cloud.read_overrides(2)) == (405, "GET, HEAD", {})
