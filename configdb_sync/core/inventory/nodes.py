@@ -96,11 +96,11 @@ def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
         node_ids = format_names(node.id for node in matches)
         raise AmbiguousNodeError(f"nodes {node_ids} all have the name {name!r}", hint="use the node's ID")
     if not matches:
-        hint = suggest_names(name, (alias for node in nodes for alias in node.aliases)).strip()
+        suggestion = suggest_names(name, (alias for node in nodes for alias in node.aliases))
+        hint = f"{suggestion}known nodes: {format_names(node.id for node in nodes) or 'none'}"
         if any(node.has_role(name) for node in nodes):
             hint = f"that name is a role; use `role={name}`"
-        node_ids = format_names(node.id for node in nodes) or "none"
-        raise UnknownNodeError(f"there is no node {name!r}", hint=hint or f"known nodes: {node_ids}")
+        raise UnknownNodeError(f"there is no node {name!r}", hint=hint)
     return matches[0]
 
 
@@ -123,7 +123,7 @@ def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
     matches = [node for node in nodes if node.has_role(role)]
     if not matches:
         roles = list_roles(nodes)
-        hint = suggest_names(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
+        hint = f"{suggest_names(role, roles)}known roles: {', '.join(roles) or 'none'}"
         if any(node.id == role or node.has_name(role) for node in nodes):
             hint = f"that name is a node; use `node={role}`"
         raise UnknownNodeError(f"no node has the role {role!r}", hint=hint)

@@ -39,7 +39,6 @@ from configdb_sync.errors import ConcurrentChangeError
 NEW_KEY_SOURCE = "override/node"
 """The data source that receives service options and new top-level keys."""
 
-NO_SOURCE_REASON = "a hiera.yaml that lists no data source"
 """Why a rule for a new key is blocked on a node whose Hiera reads none of the synced files."""
 
 Blocks: TypeAlias = dict[str, Json]
@@ -419,7 +418,7 @@ def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks
         elif rule.data_source is not None and rule.data_source not in data.values:
             failures[rule] = f"the missing data source {rule.data_source}"
         elif not data.hierarchy and not rule.remove and not _choose_sources(data, blocks, rule):
-            failures[rule] = NO_SOURCE_REASON
+            failures[rule] = "a hiera.yaml that lists no data source"
         elif not blocks and (path := _find_hidden_file(data, rule)):
             failures[rule] = f"{path}, which has the rest of {format_key([key])} but is not a data source"
         else:

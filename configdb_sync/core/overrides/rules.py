@@ -68,9 +68,14 @@ class Provenance:
     expires_at: datetime | None
 
     def __str__(self) -> str:
+        return self.describe()
+
+    def describe(self, node_id: str | None = None) -> str:
+        """Return the provenance as a phrase. If the scope is the node ``node_id``, it is called "the node"."""
+        scope = "the node" if (self.scope.kind, self.scope.name) == ("node", node_id) else self.scope
         expiry = f", until {format_time(self.expires_at)}" if self.expires_at else ""
         reason = f": {self.reason}" if self.reason else ""
-        return f"for {self.scope} by {self.author}{expiry}{reason}"
+        return f"for {scope} by {self.author}{expiry}{reason}"
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)

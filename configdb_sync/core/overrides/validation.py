@@ -28,9 +28,9 @@ from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides import service_options
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import (
-    NO_SOURCE_REASON,
     apply_rules,
     find_conflicts,
+    find_target_sources,
     get_block_value,
     get_blocks,
     is_for_missing_service,
@@ -230,9 +230,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
         try:
             find_nodes(rule.scope.name)
         except UnknownNodeError as error:
-            separator = " " if error.hint.endswith("?") else "; "
-            hint = f"{error.hint}{separator}use `new_node` if the node will be added later"
-            raise replace(error, hint=hint) from None
+            raise replace(error, hint=f"{error.hint}; use `new_node` if the node will be added later") from None
 
 
 def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:
@@ -337,7 +335,7 @@ def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Ru
             replaced_values.append(replaced_value)
     if failure_reasons and all(failure_reasons):
         hint = "check the key with `configdb-sync find KEY`; a list can only be replaced entirely"
-        if failure_reasons[0] == NO_SOURCE_REASON:
+        if not find_target_sources(nodes[0], rule):
             hint = "sync one of the hierarchy's files with `--data-sources PATH`, without .yaml"
         raise InvalidRuleError(
             f"{format_key(rule.key)} cannot be overridden because of {failure_reasons[0]}", hint=hint

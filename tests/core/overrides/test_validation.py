@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.overrides.expiry import parse_expiry
 from configdb_sync.core.overrides.validation import (
     InvalidRuleError,
+    Proposal,
     RuleConflictError,
     TypeMismatchError,
     UnknownKeyError,
@@ -22,9 +24,10 @@ from configdb_sync.core.overrides.validation import (
     check_conflicts,
     check_value,
     convert_value,
+    validate_and_convert_value,
 )
 from configdb_sync.errors import SettingsError
-from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NOW, build_rule
+from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NOW, build_data, build_rule
 from tests.support.cloud import Cloud
 
 
@@ -62,6 +65,14 @@ def test_value_without_an_unambiguous_conversion_is_rejected(value: Any, replace
 @pytest.mark.parametrize("text", ["2027-02-28", "2027-03-01T00:00", "2027-03-01T01:00+01:00"])
 def test_expiry_is_in_utc_and_a_date_means_the_end_of_that_day(text: str) -> None:
     assert parse_expiry(text) == datetime(2027, 3, 1, tzinfo=UTC)
+
+
+@pytest.mark.parametrize(("key", "advice"), [("new", "--data-sources"), ("a.b", "configdb-sync find")])
+def test_rule_that_fits_no_node_gets_the_advice_for_its_obstacle(key: str, advice: str) -> None:
+    data = build_data({"astute": {"a": 1}})
+    nodes = [replace(data, hierarchy=()) if key == "new" else data]
+    with pytest.raises(InvalidRuleError, match=advice):
+        validate_and_convert_value(Proposal(build_rule(key, 1)), nodes, [], NOW, [])
 
 
 def test_rule_that_would_conflict_after_another_rule_expires_is_rejected() -> None:

@@ -15,14 +15,17 @@ from configdb_sync.core.sync.plan import DocumentChange, NodePlan
 _MAX_PROVENANCE_LENGTH = 200
 
 
-def format_leaf_change(change: LeafChange) -> str:
-    """Return a line such as ``~ debug: false -> true``, followed by the rule that causes the change, if any."""
+def format_leaf_change(change: LeafChange, node_id: str | None = None) -> str:
+    """Return a line such as ``~ debug: false -> true``, followed by the rule that causes the change, if any.
+
+    The line does not name the node ``node_id``, so that it is the same for nodes that each have their own rule.
+    """
     values_text = " -> ".join(text for text in (change.before, change.after) if text is not None)
     was_absent, is_absent = (text == '"absent"' for text in (change.before, change.after))
     line = describe_ensure_change(change.path, was_absent=was_absent, is_absent=is_absent)
     line = sanitize_line(line) if line else f"{change.sign} {format_printable_key(change.path)}: {values_text}"
     if change.provenance is not None:
-        line += f" (override {sanitize_line(str(change.provenance), _MAX_PROVENANCE_LENGTH)})"
+        line += f" (override {sanitize_line(change.provenance.describe(node_id), _MAX_PROVENANCE_LENGTH)})"
     return line
 
 

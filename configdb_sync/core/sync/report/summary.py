@@ -28,9 +28,8 @@ class ChangeGroup:
     def add(self, node_id: str, changes: Iterable[LeafChange]) -> None:
         """Add a node with its changes."""
         self.nodes.append(node_id)
-        for text in dict.fromkeys(map(format_leaf_change, changes)):
-            shared_text = text.replace(f"(override for node {node_id} ", "(override for the node ")
-            self.changes.setdefault(shared_text, []).append(node_id)
+        for text in dict.fromkeys(format_leaf_change(change, node_id) for change in changes):
+            self.changes.setdefault(text, []).append(node_id)
 
     @property
     def ranked_changes(self) -> list[tuple[str, list[str]]]:
