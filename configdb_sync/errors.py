@@ -72,6 +72,7 @@ class ConfigDBSyncError(Exception):
         cause: What the error has in common with the same error on other nodes or files. Set it if ``message`` names a
             node, a path or a URL that varies between them.
         is_disk_full: Whether a full disk caused the error, here or on a server.
+        suggests_deploy: Whether ``hint`` is to run ``deploy`` again, which a rollout's report says only once.
     """
 
     message: str
@@ -83,10 +84,11 @@ class ConfigDBSyncError(Exception):
     request_id: str | None = None
     cause: str | None = field(default=None, kw_only=True)
     is_disk_full: bool = field(default=False, kw_only=True)
+    suggests_deploy: bool = field(default=False, kw_only=True)
 
     def __post_init__(self) -> None:
         if is_handling_full_disk():
-            self.is_disk_full, self.hint = True, FULL_DISK_HINT
+            self.is_disk_full, self.hint, self.suggests_deploy = True, FULL_DISK_HINT, False
 
     def __str__(self) -> str:
         context_fields = {
@@ -102,6 +104,11 @@ class ConfigDBSyncError(Exception):
         context = ", ".join(context_phrases)
         text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
+
+    @classmethod
+    def get_kind(cls) -> str:
+        """Return the name of this kind of error in JSON output and in the state database, such as ``NodeFile``."""
+        return cls.__name__.removesuffix("Error")
 
     @property
     def cause_id(self) -> str:

@@ -43,7 +43,11 @@ class TenantDeletedError(TenantError):
 
 
 class OwnerDeletedError(ConfigDBSyncError):
-    """A data source must not be written, because its owner is marked for deletion."""
+    """A data source must not be written, because its owner is marked for deletion.
+
+    The message names the owner. The status recognizes stored errors by this class's name, to hide the message from a
+    later owner, so renaming the class needs a migration.
+    """
 
 
 class TenantExistsError(TenantError):

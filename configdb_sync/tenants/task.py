@@ -22,8 +22,6 @@ from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import RegistryTransaction, build_change_info
 from configdb_sync.tenants.status import describe_running_sync
 
-DELETED_OWNER_PREFIX = "the data source's owner, tenant"
-"""The start of the error about a deleted owner. The status recognizes it, to hide the name from a later owner."""
 _OWNER_CACHE_SECONDS = 1.0
 """How long a sync caches the data source owners, to avoid querying them for every document."""
 
@@ -78,7 +76,7 @@ class TaskOwners:
         owner = owner_by_source.get(data_source, home)
         if owner in deleted_tenant_ids:
             raise OwnerDeletedError(
-                f"{DELETED_OWNER_PREFIX} {owner!r}, is marked for deletion",
+                f"the data source's owner, tenant {owner!r}, is marked for deletion",
                 hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to resume syncing",
             )
 

@@ -210,6 +210,38 @@ def rule_drops_keys(fuel):
     fuel.deploy()
 
 
+@recorded_by("0.1.5")
+def open_problems(fuel):
+    """Problems and findings that 0.1.5 told apart by their wording. The nodes and the tenant are then repaired."""
+    cloud = fuel.cloud
+    import_module("tests.core.deploy.test_finding_hints").erase_override(fuel, requires=["logging"])
+    cloud.put_overrides(None, "globals", {"new_key": 1})
+    fuel.engine.failing.add(("1", "logging"))
+    cloud.cli("deploy", "--yes", "--node", 1)
+
+    intact = shutil.copytree(cloud.root, cloud.root.with_name("intact"), symlinks=True)
+    assert cloud.cli("tenant", "create", "blue").code == 0
+    assert cloud.cli("tenant", "move", "admin", "blue", "--env", cloud.environment_id, "-r", "globals").code == 0
+    assert cloud.cli("tenant", "delete", "blue").code == 0
+    # Fuel 10's base files: those of node 3 belong to another node, and one of node 4's is invalid.
+    cloud.add_node(4)
+    for node_id in (3, 4):
+        cloud.write(node_id, "cluster", cloud.read(node_id) | {"uid": "7"})
+        cloud.write(node_id, "node", {"uid": "7"})
+        cloud.path(node_id).unlink()
+    cloud.path(4, "node").write_text("uid: [")
+    fuel.nailgun.nodes.append(fuel.nailgun.nodes[-1] | {"id": 4})
+    cloud.cli("sync")
+    cloud.write(1, "plugins/new", {"a": 1})
+    cloud.edit(1, "astute", "workers: 2", "workers: 3")
+    cloud.cli("watch")
+
+    assert cloud.cli("tenant", "recover", "blue").code == 0
+    fuel.nailgun.nodes.pop()
+    shutil.rmtree(cloud.root)
+    intact.rename(cloud.root)
+
+
 @pytest.fixture(autouse=True)
 def hide_this_machine(monkeypatch):
     monkeypatch.setattr(socket, "gethostname", lambda: "fuel.example.com")
@@ -239,7 +271,7 @@ def test_record(fuel, name, tmp_path):
     next_sync = {path: yaml.safe_load((cloud.root / path).read_text()) if path in after else None for path in changed}
     (target / "next-sync.json").write_text(json.dumps(next_sync, indent=1) + "\n")
 
-    if name == "quick-rollout":
+    if name in {"quick-rollout", "open-problems"}:
         cloud.close()
         state = cloud.command_line.state = thaw(target / "state", tmp_path / "thawed")
         key_file = tmp_path / "test.key"

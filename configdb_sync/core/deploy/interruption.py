@@ -62,7 +62,7 @@ class Interruption:
         """Raise ``RolloutInterruptedError`` if a stop was requested."""
         if self.cause is not None:
             raise RolloutInterruptedError(
-                f"the rollout was interrupted by {self.cause}", hint=f"to continue, {RETRY_HINT}"
+                f"the rollout was interrupted by {self.cause}", hint=f"to continue, {RETRY_HINT}", suggests_deploy=True
             )
 
     def check_rollback(self) -> None:

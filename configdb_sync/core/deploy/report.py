@@ -31,8 +31,11 @@ RETRY_HINT = "run `configdb-sync deploy` again"
 _PUPPET_LOG = "/var/log/puppet.log"
 
 
+@dataclass(eq=False)
 class RolloutFailedError(ConfigDBSyncError):
-    """A task failed or did not run, or its outcome could not be checked."""
+    """A task failed or did not run, or its outcome could not be checked. The usual fix is to deploy again."""
+
+    suggests_deploy: bool = field(default=True, kw_only=True)
 
 
 class ServiceStoppedError(RolloutFailedError):

@@ -210,6 +210,7 @@ def _check_no_new_unverified(rollout: Rollout) -> None:
         raise PlanChangedError(
             f"a Fuel deployment has synced unverified changes to {nodes} since this rollout started",
             hint=f"to check the services and continue, {RETRY_HINT}",
+            suggests_deploy=True,
         )
 
 
@@ -231,6 +232,7 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
             raise RolloutFailedError(
                 f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
                 hint="see `configdb-sync plan` for the cause, or use `node` to select only the other nodes",
+                suggests_deploy=False,
             )
         _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
         _record_settled_keys(rollout, batch.keys.keys() & rollout.report.deployed_ids)
@@ -356,12 +358,14 @@ def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
             raise PlanChangedError(
                 f"the overrides or the status of node {node_id} have changed since the plan was confirmed",
                 hint=RETRY_HINT,
+                suggests_deploy=True,
             )
         if new_edits := set(changes.edits).difference(rollout.report.plan.edits.get(node_id, ())):
             names = format_names(sorted(f"{format_key(edit.change.path)} in {edit.file}" for edit in new_edits))
             raise PlanChangedError(
                 f"node {node_id} has manual edits that the confirmed plan did not list: {names}",
                 hint=f"undo them with `configdb-sync node restore --node {node_id}`, or keep them; then {RETRY_HINT}",
+                suggests_deploy=True,
             )
 
 

@@ -78,24 +78,28 @@ class Problem:
     """An error that occurred when a node was last synced or checked by the watcher.
 
     ``data_source`` is None if the error affects the whole node. ``is_from_plan`` is true if a sync met the error before
-    it changed anything, so that another plan can show whether the error persists.
+    it changed anything, so that another plan can show whether the error persists. ``file`` and ``error_kind``
+    are the error's ``file`` and ``get_kind()``.
     """
 
     data_source: str | None
     message: str
     is_from_plan: bool = False
+    file: str | None = None
+    error_kind: str | None = None
 
     @classmethod
     def from_error(cls, error: ConfigDBSyncError, environment_id: int, *, is_from_plan: bool = False) -> Self:
         """Create a ``Problem`` from a node's error. The message includes the error's file path and hint."""
         text = add_environment(str(replace(error, node=None)), environment_id)
-        return cls(error.data_source, shorten_message(text), is_from_plan)
+        file = error.file and shorten_message(error.file)  # A database cannot store every file name.
+        return cls(error.data_source, shorten_message(text), is_from_plan, file, error.get_kind())
 
     @property
     def concerns_file(self) -> bool:
         """Whether the error is in one of the node's files, rather than in reaching the node."""
-        # An error in a base file affects the whole node. Every release has stored that file only in the message.
-        return self.data_source is not None or self.message.startswith("file ")
+        # An error in a base file affects the whole node, so it has no data source.
+        return self.data_source is not None or self.file is not None
 
 
 @dataclass(frozen=True)
@@ -277,6 +281,8 @@ class RunJournal:
                 "data_source": problem.data_source,
                 "message": problem.message,
                 "from_plan": problem.is_from_plan,
+                "file": problem.file,
+                "error_kind": problem.error_kind,
                 "run": run_info.id,
             }
             for run_node, problems in results

@@ -81,6 +81,8 @@ OPEN_PROBLEMS = sa.Table(
     sa.Column("message", EncryptedText, nullable=False),
     sa.Column("run", sa.Text, nullable=False),
     sa.Column("from_plan", sa.Boolean, nullable=False, server_default=sa.false()),
+    sa.Column("file", sa.Text),
+    sa.Column("error_kind", sa.Text),
 )
 
 LEASES = sa.Table(
@@ -168,7 +170,7 @@ FINDING_CHANGES = sa.Table(
     sa.Column("finding", sa.String(32), primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
-"""The diff for each finding that concerns a file, with one line per changed key."""
+"""The fields of a finding that have no column, such as its diff."""
 
 WATCH_ROUNDS = sa.Table(
     "watch_rounds",

@@ -103,7 +103,7 @@ def clear_failures(
     def delete_rows(connection: Connection) -> None:
         connection.execute(waits)
         for row in connection.execute(problems).all():
-            if is_fixed(row.node, Problem(row.data_source, row.message, row.from_plan)):
+            if is_fixed(row.node, Problem(row.data_source, row.message, row.from_plan, row.file, row.error_kind)):
                 problem_key = {name: getattr(row, name) for name in ("environment", "source", "node", "number", "run")}
                 connection.execute(sa.delete(OPEN_PROBLEMS).filter_by(**problem_key))
 
@@ -288,7 +288,7 @@ def _read_fqdns_sources_and_problems(
     for node_id, names in connection.execute(_SELECT_RECORD_NAMES, parameters).all():
         data_sources_by_node[node_id] += names.split("\n")
     for row in connection.execute(_SELECT_PROBLEMS, parameters).all():
-        problems[row.node].append(Problem(row.data_source, row.message, row.from_plan))
+        problems[row.node].append(Problem(row.data_source, row.message, row.from_plan, row.file, row.error_kind))
     for node_id in (*data_sources_by_node, *problems):
         fqdns.setdefault(node_id, None)
     return fqdns, {node_id: tuple(data_sources) for node_id, data_sources in data_sources_by_node.items()}, problems

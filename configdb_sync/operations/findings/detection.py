@@ -378,10 +378,17 @@ def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[Con
                 problems_by_source[error.data_source].append(error)
         for source, problems in problems_by_source.items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-            text = Problem.from_error(problems[0], environment_id).message + suffix
-            cause = shorten_message(problems[0].cause_id) + suffix
+            problem = Problem.from_error(problems[0], environment_id)
             yield Finding(
-                environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems), cause=cause
+                environment_id,
+                FindingKind.NODE_FAILED,
+                problem.message + suffix,
+                node_id,
+                source,
+                count=len(problems),
+                cause=shorten_message(problems[0].cause_id) + suffix,
+                file=problem.file,
+                error_kind=problem.error_kind,
             )
 
 

@@ -413,7 +413,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:
             return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
-        if finding.kind is FindingKind.NODE_FAILED and Problem(finding.data_source, finding.text).concerns_file:
+        if finding.kind is FindingKind.NODE_FAILED and (finding.data_source or finding.file):
             return finding.node not in unread_node_ids
         return True
 

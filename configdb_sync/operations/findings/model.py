@@ -126,7 +126,8 @@ class Finding(msgspec.Struct, frozen=True):
     how a file differs, with one line per key and secrets masked.
 
     ``cause`` is what the finding has in common with the same problem elsewhere, if ``text`` names a node or a file.
-    ``needs_manual_fix`` means that the usual remedy for this kind of finding does not apply.
+    ``needs_manual_fix`` means that the usual remedy for this kind of finding does not apply. ``file`` and
+    ``error_kind`` describe the error that a ``node-failed`` finding reports.
     """
 
     environment: int
@@ -140,6 +141,8 @@ class Finding(msgspec.Struct, frozen=True):
     changes: tuple[str, ...] = ()
     cause: str | None = None
     needs_manual_fix: bool = False
+    file: str | None = None
+    error_kind: str | None = None
 
     @property
     def is_pending_without_keys(self) -> bool:

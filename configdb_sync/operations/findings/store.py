@@ -42,6 +42,8 @@ class _StoredDetails(msgspec.Struct, omit_defaults=True):
     changes: tuple[str, ...] = ()
     cause: str | None = None
     needs_manual_fix: bool = False
+    file: str | None = None
+    error_kind: str | None = None
 
 
 class FindingCounts(NamedTuple):

@@ -24,8 +24,8 @@ from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, Deployment
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.operations.findings.model import ERASED_TEXT, HEADLINES, UNCHECKED_TEXT, Finding, FindingKind
+from configdb_sync.tenants.errors import OwnerDeletedError
 from configdb_sync.tenants.status import Status, StatusUpdate, describe_running_sync, join_details, rank_status
-from configdb_sync.tenants.task import DELETED_OWNER_PREFIX
 
 STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
     FindingKind.WITHHELD: Status.ERROR,
@@ -235,19 +235,19 @@ def _explain_problem(
     node_id: str, problem: Problem, node_sources: set[str], owned_sources: Collection[str]
 ) -> Iterator[Reason]:
     """Yield the reasons for a node's problem. Only the data source that the message may quote receives the message."""
+    text = problem.message
+    if problem.error_kind == OwnerDeletedError.get_kind():
+        text = "not synced, because the owner was marked for deletion"
     if problem.data_source is not None:
-        text = problem.message
-        if DELETED_OWNER_PREFIX in text:
-            text = "not synced, because the owner was marked for deletion"
         yield Reason(Status.ERROR, text, node_id, [problem.data_source])
         return
     # A node is identified by its base files, so a failure of the whole node may quote one of them.
     base_sources = node_sources.intersection(BASE_SOURCES, owned_sources)
-    named_sources = {source for source in base_sources if f"{source}.yaml" in problem.message}
-    # A message that names both of Fuel 10's base files may quote either, and they may have different owners.
-    quoted_sources = set() if len(named_sources) > 1 else named_sources or base_sources
+    named_sources = {name for name in BASE_SOURCES if name in owned_sources and f"{name}.yaml" in (problem.file or "")}
+    # An error in both of Fuel 10's base files may quote either, and they may have different owners.
+    quoted_sources = set() if len(named_sources) > 1 else base_sources & (named_sources or base_sources)
     if quoted_sources:
-        yield Reason(Status.ERROR, problem.message, node_id, quoted_sources)
+        yield Reason(Status.ERROR, text, node_id, quoted_sources)
     if node_sources != quoted_sources or not quoted_sources:
         yield Reason(Status.ERROR, "cannot be synced", node_id, node_sources - quoted_sources)
 

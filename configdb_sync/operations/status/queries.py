@@ -153,7 +153,8 @@ def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Proble
     problems = defaultdict(list)
     for finding in findings:
         if finding.kind is FindingKind.NODE_FAILED and finding.node:
-            problems[finding.node].append(Problem(finding.data_source, finding.text))
+            problem = Problem(finding.data_source, finding.text, file=finding.file, error_kind=finding.error_kind)
+            problems[finding.node].append(problem)
     return dict(problems)
 
 

@@ -42,7 +42,7 @@ PUBLIC_COLUMNS = {
     "hierarchy_levels": "name",
     "leases": "name holder host",
     "nodes": "source node fqdn run",
-    "open_problems": "source node data_source run",
+    "open_problems": "source node data_source run file error_kind",
     "records": "source node data_source run",
     "removed_nodes": "node",
     "resource_definitions": "name",

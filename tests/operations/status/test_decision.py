@@ -13,6 +13,7 @@ from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import MatrixInput, SyncMatrix, build_matrix
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.decision import STATUS_BY_FINDING, EnvironmentFacts, decide_status
+from configdb_sync.tenants.errors import OwnerDeletedError
 from configdb_sync.tenants.status import Status
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -40,18 +41,32 @@ def test_finding_has_the_documented_status_and_reveals_nothing(kind: FindingKind
 
 @pytest.mark.parametrize("node_id", ["1", "2"], ids=["synced node", "new node"])
 def test_failure_of_a_whole_node_is_quoted_only_for_the_file_that_it_names(node_id: str) -> None:
-    matrix = build_synced_matrix(Problem(None, "file node.yaml: private"), node_id=node_id)
+    matrix = build_synced_matrix(Problem(None, "private", file="node.yaml"), node_id=node_id)
     assert decide_status(EnvironmentFacts(matrix, SOURCES), NOW).sources == {
-        "node": (Status.ERROR, f"node {node_id}: file node.yaml: private"),
+        "node": (Status.ERROR, f"node {node_id}: private"),
         "cluster": (Status.ERROR, f"node {node_id}: cannot be synced"),
         "unused": (None, None),
     }
 
 
 def test_failure_that_names_both_base_files_is_not_quoted() -> None:
-    matrix = build_synced_matrix(Problem(None, "file node.yaml and cluster.yaml: the node's files have uid private"))
+    matrix = build_synced_matrix(Problem(None, "private", file="node.yaml and cluster.yaml"))
     sources = decide_status(EnvironmentFacts(matrix, SOURCES), NOW).sources
     assert sources["node"] == sources["cluster"] == (Status.ERROR, "node 1: cannot be synced")
+
+
+def test_failure_of_a_base_file_that_the_node_never_synced_is_not_quoted() -> None:
+    problems = {"1": [Problem(None, "private", file="astute.yaml")]}
+    matrix = build_matrix(5, MatrixInput({"1": None}, {"1": ("cluster", "node")}, problems, runs=[]), SOURCES)
+    sources = decide_status(EnvironmentFacts(matrix, (*SOURCES, "astute")), NOW).sources
+    assert sources["node"] == sources["cluster"] == (Status.ERROR, "node 1: cannot be synced")
+
+
+@pytest.mark.parametrize("data_source", ["node", None])
+def test_name_of_a_deleted_owner_is_not_quoted(data_source: str | None) -> None:
+    problem = Problem.from_error(OwnerDeletedError("private", data_source=data_source), 5)
+    sources = decide_status(EnvironmentFacts(build_synced_matrix(problem), SOURCES), NOW).sources
+    assert sources["node"] == (Status.ERROR, "node 1: not synced, because the owner was marked for deletion")
 
 
 def test_failure_of_a_file_without_an_owner_is_not_lost() -> None:

@@ -26,4 +26,5 @@ def test_stored_findings_keep_their_cause_and_remedy(tmp_path: Path) -> None:
         findings = store.list_open(5)
     groups = [[finding.node for finding in group] for group in group_findings(findings)]
     assert groups == [["1", "2"], ["3"], ["4"], ["5"]]
+    assert (findings[1].file, findings[1].error_kind) == ("b.yaml", "NodeFile")
     assert [finding.node for finding in findings if is_irreversible(finding)] == ["5"]

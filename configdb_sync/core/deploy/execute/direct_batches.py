@@ -216,4 +216,5 @@ def restore_leftovers(rollout: Rollout, batch: Batch) -> None:
             raise RolloutFailedError(
                 f"cannot finish an earlier rollback on node {node_id}: {error.message}",
                 hint="check the node, or use `redeploy` to continue without restoring its previous options",
+                suggests_deploy=False,
             )

@@ -179,7 +179,9 @@ class FuelTransactions:
             raise replace(error, message=mask_message(error.message, masker)) from None
         except RunOutcomeUnknownError as error:
             raise replace(
-                error, hint=f"{RETRY_HINT}; if the transaction did start, the rollout will resume it"
+                error,
+                hint=f"{RETRY_HINT}; if the transaction did start, the rollout will resume it",
+                suggests_deploy=True,
             ) from None
         failpoints.hit("transaction-requested")
         started = replace(open_batch, id=transaction.id)
@@ -189,6 +191,7 @@ class FuelTransactions:
             raise RunOutcomeUnknownError(
                 f"transaction {transaction.id} has started, but cannot be recorded: {error.message}",
                 hint=f"{error.hint}; then {RETRY_HINT}",
+                suggests_deploy=True,
             ) from None
         failpoints.hit("transaction-started")
         return started
@@ -275,6 +278,7 @@ class FuelTransactions:
             "Fuel may skip your saved changes, because they look deployed. The rollout's transaction for"
             f" {format_node_ids(open_batch.batch.node_ids)} was not deleted from Fuel's history in time: {reason}",
             hint=f"to deploy the changes on all nodes, run `fuel2 env redeploy {self.environment_id}`",
+            suggests_deploy=False,
         )
 
     def _find_transaction(self, open_batch: OpenBatch) -> Transaction | None:

@@ -142,7 +142,9 @@ class Rollout:
         if Step.TRACKING in report.internal_errors:
             # Tracking is not optional for a rollout, which needs it to hold and to revert a change.
             message = describe_failures(report.internal_errors)
-            self.add_errors(RolloutFailedError(message, hint="report this bug, with the traceback above"))
+            self.add_errors(
+                RolloutFailedError(message, hint="report this bug, with the traceback above", suggests_deploy=False)
+            )
             return list(node_ids)
         synced_ids = {node.plan.node for node in report.nodes if not node.failures and not node.plan.is_skipped}
         return [node_id for node_id in node_ids if node_id not in synced_ids]

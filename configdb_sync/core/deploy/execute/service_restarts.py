@@ -361,6 +361,7 @@ def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> 
                 f"Puppet did not write {option.title} to {OPTION_FILES[option.resource_type].path} on node"
                 f" {changes.node.id} as expected",
                 hint=f"{changes.data_obstacle}; look for Override_resources in /var/log/puppet.log there",
+                suggests_deploy=False,
             )
         return {}
     return writes | dict.fromkeys(changes.kept_options & facts.keys()) if is_direct else writes

@@ -83,7 +83,11 @@ def activate_options(rollout: Rollout, open_batch: OpenBatch) -> Mapping[str, Co
         # because it is followed by a new plan.
         if rollout.report.plan.batches:
             rollout.add_errors(
-                PlanChangedError("an option's override changed while its batch was being deployed", hint=RETRY_HINT)
+                PlanChangedError(
+                    "an option's override changed while its batch was being deployed",
+                    hint=RETRY_HINT,
+                    suggests_deploy=True,
+                )
             )
         return None
     down = rollout.transactions.journal.load().stopped_services
@@ -256,7 +260,9 @@ def run_probe(
 ) -> bool:
     """Run the ``--check`` command. Return True if it succeeds or if no command is required."""
     if rollout.lacks_probe(open_batch):
-        rollout.add_errors(RolloutFailedError(describe_missing_probe(node_ids), hint=MISSING_PROBE_HINT))
+        rollout.add_errors(
+            RolloutFailedError(describe_missing_probe(node_ids), hint=MISSING_PROBE_HINT, suggests_deploy=False)
+        )
         return False
     if rollout.probe is None:
         return True
@@ -315,6 +321,7 @@ def report_outcome(
                 f"an override may have been missing from the Hiera files while the tasks ran: {line}",
                 hint="if a task rewrote a Hiera file, `configdb-sync status` says what to do. Otherwise, check"
                 " `configdb-sync history list` for a stage that failed or could not reach Nailgun, and deploy again",
+                suggests_deploy=False,
             )
             for line in group_by_line(missed_keys)
         )

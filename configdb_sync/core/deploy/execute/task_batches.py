@@ -44,6 +44,7 @@ def finish_transaction(rollout: Rollout, open_batch: OpenBatch, *, is_resumed: b
                     f"Nailgun ignored `noop`, and really ran the tasks of transaction {result.id}",
                     hint="check the services on the transaction's nodes. To preview a rollout on this Fuel release,"
                     " use `dry_run` instead",
+                    suggests_deploy=False,
                 )
             )
     elif not is_resumed:

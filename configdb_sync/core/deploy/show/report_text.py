@@ -97,7 +97,7 @@ def _choose_next_step(report: RolloutReport) -> str | None:
     error, last_error = report.errors[0], report.errors[-1]
     if report.has_open_batch:
         resume = f"{RETRY_HINT} with the same options"
-        return resume if not error.hint else error.hint if _suggests_deploy(error) else f"{error.hint}; then {resume}"
+        return resume if not error.hint else error.hint if error.suggests_deploy else f"{error.hint}; then {resume}"
     # If the previous options were restored without an error and still do not work, reverting the override cannot help.
     has_one_cause = any(
         all(isinstance(other, kind) for other in report.errors) for kind in (ServiceStoppedError, CheckFailedError)
@@ -111,13 +111,9 @@ def _choose_next_step(report: RolloutReport) -> str | None:
     return error.hint or report.way_back
 
 
-def _suggests_deploy(error: ConfigDBSyncError) -> bool:
-    return isinstance(error, ServiceStoppedError) or "`configdb-sync deploy" in (error.hint or "")
-
-
 def _drop_advice(error: ConfigDBSyncError, next_step: str | None) -> ConfigDBSyncError:
     """Return an error without its hint, if the hint repeats the next step or competes with it."""
-    return replace(error, hint=None) if _suggests_deploy(error) or (error.hint or "") in (next_step or "") else error
+    return replace(error, hint=None) if error.suggests_deploy or (error.hint or "") in (next_step or "") else error
 
 
 def _summarize_failed_values(failures: Sequence[FailedValue]) -> Iterator[str]:

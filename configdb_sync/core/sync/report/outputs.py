@@ -38,7 +38,7 @@ class ProblemOutput(Struct, frozen=True):
     def from_error(cls, error: ConfigDBSyncError) -> Self:
         """Convert an error."""
         return cls(
-            kind=type(error).__name__.removesuffix("Error"),
+            kind=error.get_kind(),
             message=error.message,
             hint=error.hint,
             node=error.node,

@@ -1,0 +1,18 @@
+---
+uid: '1'
+fqdn: node-1.example.com
+user_node_name: Server 1
+deployment_id: 5
+role: primary-controller
+roles:
+- primary-controller
+workers: 2
+nova:
+  db_password: old
+  port: 1
+debug: false
+external_ntp: a
+use_cow_images: true
+quantum_settings:
+  database:
+    passwd: old-Neutron-pw-1
