@@ -132,14 +132,15 @@ def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
         assert ERRORS_BY_FAULT[fault] in error_messages[str(number)], fault
 
 
-def test_duplicate_and_delayed_replies_are_harmless(lab: Laboratory) -> None:
+def test_duplicate_and_delayed_replies_are_harmless(lab: Laboratory, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("DEBUG", BusRpc.__module__)
     faults = ("1=duplicate", "2=delay:0.3")
     with simulate_nodes(lab, 3, *faults), BusRpc(lab.build_settings()) as bus, expect_replies_only_from("1", "2", "3"):
         nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, discovery_timeout=SILENCE_SECONDS)
         assert list(nodes.list_ids()) == ["1", "2", "3"]
         outcomes = list(nodes.read(["1", "2", "3"]))
         assert get_error_messages(outcomes) == {}
-        assert bus.counts.duplicates >= 1
+        assert "discarded a message: duplicate" in caplog.messages
 
 
 def test_discovery_finds_mute_nodes_but_not_silent_ones(lab: Laboratory) -> None:

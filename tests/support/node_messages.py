@@ -10,7 +10,7 @@ from configdb_sync.fuel.mcollective.envelope import (
     Signer,
     UnreadableMessageError,
     build_envelope,
-    parse_envelope,
+    parse_reply,
 )
 from configdb_sync.fuel.mcollective.marshal import (
     MarshalError,
@@ -38,9 +38,28 @@ class RpcRequest:
     process_results: bool = True
 
 
-def parse_request(raw: bytes, signer: Signer) -> Envelope:
-    """Verify and parse a request. Raises the same errors as ``parse_envelope``."""
-    return parse_envelope(raw, signer, "agent")
+@dataclass(frozen=True, kw_only=True)
+class RequestEnvelope(Envelope):
+    """A request. ``filters`` select its recipients, by type, such as ``agent`` or ``identity``."""
+
+    agent: str
+    ttl: int
+    filters: Mapping[str, list[str]]
+
+
+def parse_request(raw: bytes, signer: Signer) -> RequestEnvelope:
+    """Verify and parse a request, which is signed like a reply. Raises the same errors as ``parse_reply``."""
+    shared_fields, fields = vars(parse_reply(raw, signer)), to_dict(loads(raw))
+    try:
+        # Fact filters, which are Hashes, are skipped.
+        filters = {
+            filter_type: [to_text(condition) for condition in conditions if isinstance(condition, String)]
+            for filter_type, conditions in to_dict(fields.get("filter", {})).items()
+        }
+        agent = to_text(fields.get("agent"), _MAX_NAME_BYTES)
+    except MarshalError as error:
+        raise UnreadableMessageError(f"unreadable request: {error.message}") from None
+    return RequestEnvelope(**shared_fields, agent=agent, ttl=fields.get("ttl", 0), filters=filters)
 
 
 def parse_rpc_request(body: bytes) -> RpcRequest:

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import logging
-import threading
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Self
 
@@ -23,12 +22,12 @@ from configdb_sync.fuel.mcollective.outcomes import (
     NoReply,
     Outcome,
     Reply,
-    ReplyCounts,
     Rpc,
 )
 from configdb_sync.fuel.mcollective.transport import BrokerLostError, Message
 
 _log = logging.getLogger(__name__)
+_DISCARDED = "discarded a message: %s"
 _DISCOVERY_AGENT = "discovery"
 _MAX_NODES_IN_ERROR = 5
 _PING_INTERVAL_SECONDS = 1.0
@@ -48,16 +47,9 @@ class BusRpc(Rpc):
         self._settings = settings
         self._clock = clock or SystemClock()
         self._pool = BrokerPool(settings, self._clock)
-        self._counts = ReplyCounts()
         self._history = _ReplyHistory()
-        self._lock = threading.Lock()
         for warning in settings.warnings:
             _log.warning("%s", warning)
-
-    @property
-    def counts(self) -> ReplyCounts:
-        """Counters of discarded messages and lost connections."""
-        return self._counts
 
     def __enter__(self) -> Self:
         return self
@@ -93,7 +85,7 @@ class BusRpc(Rpc):
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
-        reply_filter = _ReplyFilter(self._settings, (), self._increment_counter, self._history)
+        reply_filter = _ReplyFilter(self._settings, (), self._history)
         lost_connections = 0
         while True:
             connection = self._pool.acquire()
@@ -103,7 +95,7 @@ class BusRpc(Rpc):
                     self._check_delivery(connection)
             except BrokerLostError as error:
                 connection.close()
-                self._increment_counter("lost_connections")
+                _log.debug("lost the connection to the broker: %s", error)
                 if error.is_permanent or lost_connections == self._settings.limits.reconnects:
                     raise
                 lost_connections += 1
@@ -132,7 +124,7 @@ class BusRpc(Rpc):
             reply = reply_filter.accept(message)
             if reply is not None and not envelope.is_pong(reply.body):
                 reply_filter.responders.discard(reply.sender)
-                self._increment_counter("unreadable")
+                _log.debug(_DISCARDED, "unreadable")
 
     def _prepare_call(self, agent: str, bodies: Mapping[str, bytes], timeout: float) -> Iterator[Outcome]:
         """Validate every identity and request size now, and return an iterator that performs the call lazily."""
@@ -145,7 +137,7 @@ class BusRpc(Rpc):
                     f"the request is {request_bytes} bytes, which exceeds the limit of {max_bytes}", node=identity
                 )
         nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
-        reply_filter = _ReplyFilter(self._settings, bodies, self._increment_counter, self._history)
+        reply_filter = _ReplyFilter(self._settings, bodies, self._history)
         return self._iter_outcomes(_Call(agent, bodies, timeout, nodes, reply_filter))
 
     def _iter_outcomes(self, call: _Call) -> Iterator[Outcome]:
@@ -165,13 +157,12 @@ class BusRpc(Rpc):
                 try:
                     outcomes = self._send_and_receive(connection, call)
                 except BrokerLostError as error:
-                    _log.debug("%s", error)
+                    _log.debug("lost the connection to the broker: %s", error)
                     connection.close()
                     connection = None
                     lost_connections += 1
                     if error.is_permanent:
                         raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
-                    self._increment_counter("lost_connections")
                     nodes.mark_all_absent(self._clock.monotonic())
                     call.next_ping_at = 0.0
                     if lost_connections > self._settings.limits.reconnects and nodes.has_pending:
@@ -239,7 +230,7 @@ class BusRpc(Rpc):
             call.nodes.mark_present(reply.sender)
             return None
         if not call.nodes.mark_replied(reply.sender):
-            self._increment_counter("late")
+            _log.debug(_DISCARDED, "late")
             return None
         _log.debug("agent %s on node %s replied with %d bytes", call.agent, reply.sender, len(reply.body))
         try:
@@ -287,10 +278,6 @@ class BusRpc(Rpc):
             signer, body=body, agent=agent, request_id=request_id, now=now, identities=identities
         )
         return envelope.encode(message, use_base64=self._settings.base64)
-
-    def _increment_counter(self, name: str) -> None:
-        with self._lock:
-            setattr(self._counts, name, getattr(self._counts, name) + 1)
 
 
 @dataclass(frozen=True)
@@ -439,14 +426,12 @@ class _ReplyFilter:
     """Separates the valid replies to one call from all other messages.
 
     Attributes:
-        increment_counter: A callback that receives the name of the ``ReplyCounts`` field to increment.
         ping_id: The request ID of the pings that are sent after a reconnect. All replies to these pings are accepted.
         rejection_reasons: The reason why a message was discarded, keyed by the identity of its claimed sender.
     """
 
     settings: BusSettings
     recipients: Collection[str]
-    increment_counter: Callable[[str], None]
     history: _ReplyHistory
     request_id: str = ""
     ping_id: str = ""
@@ -454,27 +439,27 @@ class _ReplyFilter:
     rejection_reasons: dict[str, str] = field(default_factory=dict)
 
     def accept(self, message: Message) -> Envelope | None:
-        """Return the envelope if ``message`` is a recipient's first reply. Otherwise count it and return None."""
+        """Return the envelope if ``message`` is a recipient's first reply. Otherwise log it and return None."""
         try:
             if message.body is None:
                 raise UnreadableMessageError(f"the message exceeds the size limit ({message.size} bytes)")
             marshaled_reply = envelope.decode(message.body, use_base64=self.settings.base64)
             reply = envelope.parse_reply(marshaled_reply, self.settings.signer)
         except UnreadableMessageError as error:
-            self.increment_counter("forged" if isinstance(error, ForgedMessageError) else "unreadable")
+            _log.debug(_DISCARDED, "forged" if isinstance(error, ForgedMessageError) else "unreadable")
             # The sender header is not authenticated, so it is used only to explain a missing reply.
-            if message.sender in self.recipients:
-                self.rejection_reasons[message.sender] = error.message
+            if (sender := message.headers.get("mc_sender", "")) in self.recipients:
+                self.rejection_reasons[sender] = error.message
             return None
         if reply.request_id == self.ping_id:
             return reply
         self.history.detect_repetition(reply)
         if reply.request_id != self.request_id:
-            self.increment_counter("late")
+            _log.debug(_DISCARDED, "late")
         elif self.recipients and reply.sender not in self.recipients:
-            self.increment_counter("unsolicited")
+            _log.debug(_DISCARDED, "unsolicited")
         elif reply.sender in self.responders:
-            self.increment_counter("duplicates")
+            _log.debug(_DISCARDED, "duplicate")
         else:
             self.responders.add(reply.sender)
             self.history.add(reply)

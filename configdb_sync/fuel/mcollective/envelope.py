@@ -79,17 +79,12 @@ class Envelope:
 
     Attributes:
         sent_at: The Unix time at which the message was sent, or 0 if it is not specified.
-        ttl: The message's lifetime in seconds, or 0 if it is not specified.
-        filters: The filters that select the recipients of a request, by type, such as ``agent`` or ``identity``.
     """
 
     sender: str
     request_id: str
-    agent: str
     body: bytes = field(repr=False)
     sent_at: int = 0
-    ttl: int = 0
-    filters: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -123,8 +118,28 @@ def build_request(
 
 
 def parse_reply(raw: bytes, signer: Signer) -> Envelope:
-    """Verify and parse a reply. Raises the same errors as ``parse_envelope``."""
-    return parse_envelope(raw, signer, "senderagent")
+    """Verify and parse a reply.
+
+    Raises ``ForgedMessageError`` for a wrong signature and ``UnreadableMessageError`` for a malformed message.
+    """
+    try:
+        fields = to_dict(loads(raw, _ENVELOPE_LIMITS))
+        body, digest = fields.get("body"), fields.get("hash")
+        if not isinstance(body, String) or not isinstance(digest, String):
+            raise MarshalError("body or hash is missing")
+    except MarshalError as error:
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
+    if not hmac.compare_digest(signer.sign(body.content), digest.content):
+        raise ForgedMessageError(f"a message of {len(raw)} bytes was not signed with our pre-shared key")
+    try:
+        return Envelope(
+            sender=_parse_identity(fields.get("senderid")),
+            request_id=to_text(fields.get("requestid"), _MAX_NAME_BYTES),
+            body=body.content,
+            sent_at=_parse_seconds(fields.get("msgtime")),
+        )
+    except MarshalError as error:
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
 
 
 def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, RpcValue]) -> bytes:
@@ -199,34 +214,6 @@ def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
     return dumps(message)
 
 
-def parse_envelope(raw: bytes, signer: Signer, agent_field: str) -> Envelope:
-    """Verify and parse a message. ``agent_field`` is the key that holds the agent's name.
-
-    Raises ``ForgedMessageError`` for a wrong signature and ``UnreadableMessageError`` for a malformed message.
-    """
-    try:
-        fields = to_dict(loads(raw, _ENVELOPE_LIMITS))
-        body, digest = fields.get("body"), fields.get("hash")
-        if not isinstance(body, String) or not isinstance(digest, String):
-            raise MarshalError("body or hash is missing")
-    except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
-    if not hmac.compare_digest(signer.sign(body.content), digest.content):
-        raise ForgedMessageError(f"a message of {len(raw)} bytes was not signed with our pre-shared key")
-    try:
-        return Envelope(
-            sender=_parse_identity(fields.get("senderid")),
-            request_id=to_text(fields.get("requestid"), _MAX_NAME_BYTES),
-            agent=to_text(fields.get(agent_field), _MAX_NAME_BYTES),
-            body=body.content,
-            sent_at=_parse_seconds(fields.get("msgtime")),
-            ttl=_parse_seconds(fields.get("ttl")),
-            filters=_parse_filters(fields.get("filter")),
-        )
-    except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
-
-
 def _parse_identity(value: RubyValue) -> str:
     name = to_text(value, _MAX_NAME_BYTES)
     if not IDENTITY_PATTERN.fullmatch(name):
@@ -240,15 +227,3 @@ def _parse_seconds(value: RubyValue) -> int:
     if isinstance(value, bool) or not isinstance(value, int):
         raise MarshalError(f"expected an Integer number of seconds, got {describe_type(value)}")
     return value
-
-
-def _parse_filters(value: RubyValue) -> dict[str, list[str]]:
-    if value is None:
-        return {}
-    filters = {}
-    for filter_type, conditions in to_dict(value).items():
-        if not isinstance(conditions, list):
-            raise MarshalError(f"expected an Array of filter conditions, got {describe_type(conditions)}")
-        # Skip fact filters, which are Hashes. We neither create nor apply them.
-        filters[filter_type] = [to_text(condition) for condition in conditions if isinstance(condition, String)]
-    return filters

@@ -49,21 +49,6 @@ class NoReply:
 Outcome: TypeAlias = Reply | ErrorReply | NoReply
 
 
-@dataclass
-class ReplyCounts:
-    """Counters of discarded messages and lost connections over a client's lifetime."""
-
-    duplicates: int = 0
-    """Repeated replies from one node."""
-    unsolicited: int = 0
-    """Replies from nodes that were not sent the request."""
-    late: int = 0
-    """Replies to an earlier request, or after the node had timed out."""
-    unreadable: int = 0
-    forged: int = 0
-    lost_connections: int = 0
-
-
 class Rpc(Protocol):
     """Calls agents on nodes. Callers depend only on this protocol, so that tests can substitute a fake bus."""
 

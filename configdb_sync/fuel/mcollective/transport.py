@@ -154,13 +154,11 @@ class BrokerLostError(BusError):
 
 @dataclass(frozen=True)
 class Message:
-    """A received message. ``sender`` comes from an unauthenticated header. ``body`` is None if it was too large."""
+    """A received message. The headers are not authenticated. ``body`` is None if it was too large."""
 
-    sender: str
+    headers: Mapping[str, str]
     body: bytes | None = field(repr=False)
     size: int
-    destination: str = ""
-    reply_to: str = ""
 
 
 class Inbox(ConnectionListener):  # type: ignore[misc]
@@ -183,14 +181,7 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
 
     def on_message(self, frame: Frame) -> None:
         """Append a MESSAGE frame to the queue."""
-        headers = frame.headers
-        message = Message(
-            sender=str(headers.get("mc_sender", "")),
-            body=frame.body,
-            size=frame.size,
-            destination=str(headers.get("destination", "")),
-            reply_to=str(headers.get("reply-to", "")),
-        )
+        message = Message(frame.headers, frame.body, frame.size)
         self._messages.append(message)
         self.size += len(message.body or b"")
 

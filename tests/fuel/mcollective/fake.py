@@ -11,9 +11,10 @@ from typing import Any
 from unittest import mock
 
 from configdb_sync.fuel.mcollective.bus_settings import BrokerHost, BusLimits, BusSettings
-from configdb_sync.fuel.mcollective.envelope import Envelope, Signer
+from configdb_sync.fuel.mcollective.envelope import Signer
 from configdb_sync.fuel.mcollective.marshal import dumps
 from tests.support import node_messages
+from tests.support.node_messages import RequestEnvelope
 
 PSK = "CANARY-psk-1d0c"
 PASSWORD = "CANARY-password-77ab"
@@ -40,7 +41,7 @@ class ReceivedFrame:
         return self.identity == "discovery"
 
     @property
-    def request(self) -> Envelope:
+    def request(self) -> RequestEnvelope:
         """The request in the frame's body."""
         return node_messages.parse_request(self.body, Signer("node", PSK.encode()))
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import base64
+import logging
 import select
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
+from logging.handlers import BufferingHandler
 from typing import Any
 
 import pytest
@@ -15,7 +18,6 @@ import pytest
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.mcollective.broker import LoginRefusedError
 from configdb_sync.fuel.mcollective.client import BusRpc
-from configdb_sync.fuel.mcollective.envelope import Envelope
 from configdb_sync.fuel.mcollective.marshal import MarshalError, dumps
 from configdb_sync.fuel.mcollective.outcomes import (
     UNREADABLE_REPLY_CODE,
@@ -23,12 +25,12 @@ from configdb_sync.fuel.mcollective.outcomes import (
     NoReply,
     Outcome,
     Reply,
-    ReplyCounts,
 )
 from configdb_sync.fuel.mcollective.transport import BrokerLostError
 from tests.fuel.mcollective import fake as fakes
 from tests.fuel.mcollective.fake import TIMEOUT_SECONDS, FakeBroker, Peer, ReceivedFrame, reply_to_all, run_broker
 from tests.support.clocks import FastForwardClock
+from tests.support.node_messages import RequestEnvelope
 
 
 @pytest.fixture(autouse=True)
@@ -38,14 +40,37 @@ def _check_thread_leaks() -> Iterator[None]:
     assert threading.active_count() == thread_count
 
 
+_LOG_BUFFER = BufferingHandler(capacity=10**6)
+
+
+@pytest.fixture(autouse=True)
+def _capture_debug_log(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    logger = logging.getLogger(BusRpc.__module__)
+    caplog.set_level(logging.DEBUG, logger.name)
+    monkeypatch.setattr(logger, "handlers", [_LOG_BUFFER])
+    _LOG_BUFFER.flush()
+
+
+def count_incidents() -> Counter[str]:
+    """Count the discarded messages, by reason, and the lost connections that this test has logged."""
+    incidents: Counter[str] = Counter()
+    for record in _LOG_BUFFER.buffer:
+        subject, _, reason = record.getMessage().partition(": ")
+        if subject == "discarded a message":
+            incidents[reason] += 1
+        elif subject == "lost the connection to the broker":
+            incidents["lost_connections"] += 1
+    return incidents
+
+
 def call_nodes(
     broker: FakeBroker, *identities: str, timeout: float = 60, clock: FastForwardClock | None = None, **changes: Any
-) -> tuple[dict[str, Outcome], ReplyCounts]:
+) -> tuple[dict[str, Outcome], Counter[str]]:
     """Call the nodes, assert that each has exactly one outcome, and return the outcomes and the counters."""
     with BusRpc(broker.build_settings(**changes), clock) as rpc:
         outcomes = list(rpc.call("agent", "do", {"x": b"1"}, identities, timeout=timeout))
     assert sorted(outcome.identity for outcome in outcomes) == sorted(identities)
-    return {outcome.identity: outcome for outcome in outcomes}, rpc.counts
+    return {outcome.identity: outcome for outcome in outcomes}, count_incidents()
 
 
 def test_each_node_gets_one_request_and_its_own_reply() -> None:
@@ -60,7 +85,7 @@ def test_each_node_gets_one_request_and_its_own_reply() -> None:
     with run_broker(record_and_reply) as broker:
         outcomes, counts = call_nodes(broker, "1", "2", "3")
     assert outcomes == {identity: Reply(identity, {"who": identity.encode()}) for identity in "123"}
-    assert counts == ReplyCounts()
+    assert counts == Counter()
     assert [frame.headers["destination"] for frame in frames] == [f"/exchange/mcollective_directed/{n}" for n in "123"]
     assert len({frame.headers["reply-to"] for frame in frames}) == 1
     assert frames[0].headers["reply-to"].startswith("/temp-queue/mcollective_reply_")
@@ -117,8 +142,8 @@ def test_reconnect_resends_only_to_pending_nodes() -> None:
     assert [frame.identity for frame in resent_requests] == ["2", "3"]
     assert resent_requests[0].request.request_id != original_requests[0].request.request_id
     # The last stale reply may arrive after the call has ended.
-    assert counts.lost_connections == 1
-    assert counts.late >= 1
+    assert counts["lost_connections"] == 1
+    assert counts["late"] >= 1
 
 
 def test_requests_are_resent_once_nodes_have_reconnected() -> None:
@@ -210,7 +235,7 @@ def test_only_reconnects_without_progress_count_toward_the_limit() -> None:
     with run_broker(reply_once) as broker:
         outcomes, counts = call_nodes(broker, *identities, reconnects=3)
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
-    assert counts.lost_connections >= 7
+    assert counts["lost_connections"] >= 7
 
 
 def test_login_is_retried_while_the_broker_restarts() -> None:
@@ -266,7 +291,7 @@ def test_duplicate_reply_does_not_hide_a_silent_node() -> None:
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], Reply)
     assert isinstance(outcomes["3"], NoReply)
-    assert counts == ReplyCounts(duplicates=1)
+    assert counts == Counter(duplicate=1)
 
 
 def test_unsolicited_forged_and_late_replies_are_counted_and_discarded() -> None:
@@ -283,7 +308,7 @@ def test_unsolicited_forged_and_late_replies_are_counted_and_discarded() -> None
     with run_broker(send_invalid_replies) as broker:
         outcomes, counts = call_nodes(broker, "1")
     assert outcomes == {"1": Reply("1", {"n": 1})}
-    assert counts == ReplyCounts(unsolicited=1, forged=1, late=1)
+    assert counts == Counter(unsolicited=1, forged=1, late=1)
 
 
 def test_unreadable_message_fails_only_its_node() -> None:
@@ -306,7 +331,7 @@ def test_unreadable_message_fails_only_its_node() -> None:
     outcome = outcomes["2"]
     assert isinstance(outcome, NoReply)
     assert "unreadable message of 3 bytes" in outcome.reason
-    assert counts == ReplyCounts(unreadable=1)
+    assert counts == Counter(unreadable=1)
 
 
 @pytest.mark.parametrize(
@@ -353,11 +378,11 @@ def test_oversized_reply_fails_only_its_node() -> None:
     assert isinstance(outcome, NoReply)
     assert "size limit" in outcome.reason
     assert isinstance(outcomes["3"], Reply)
-    assert counts == ReplyCounts(unreadable=1)
+    assert counts == Counter(unreadable=1)
 
 
 def test_ttl_is_sent_and_mentioned_on_timeout() -> None:
-    requests: list[Envelope] = []
+    requests: list[RequestEnvelope] = []
 
     def record_requests(peer: Peer) -> None:
         peer.accept_login()
@@ -402,7 +427,7 @@ def test_unexpected_base64_names_the_setting() -> None:
     outcome = outcomes["1"]
     assert isinstance(outcome, NoReply)
     assert "in base64, but plugin.rabbitmq.base64 is not set" in outcome.reason
-    assert counts == ReplyCounts(unreadable=1)
+    assert counts == Counter(unreadable=1)
 
 
 def test_missing_base64_names_the_setting() -> None:
@@ -538,7 +563,7 @@ def test_reused_connection_discards_replies_to_the_previous_call() -> None:
         assert broker.connections == 1
     assert isinstance(first, NoReply)
     assert second == Reply("1", {"n": 1})
-    assert rpc.counts == ReplyCounts(late=1)
+    assert count_incidents() == Counter(late=1)
 
 
 def test_lost_idle_connection_is_replaced_silently() -> None:
@@ -553,7 +578,7 @@ def test_lost_idle_connection_is_replaced_silently() -> None:
             while broker.closed_connections <= number:
                 assert time.monotonic() < deadline
                 time.sleep(0.01)
-        assert rpc.counts.lost_connections == 0
+        assert count_incidents()["lost_connections"] == 0
 
 
 def test_call_without_nodes_does_not_connect() -> None:
@@ -613,8 +638,8 @@ def test_discovery_returns_the_nodes_that_reply() -> None:
         assert rpc.discover(timeout=60, expected=["2", "10"]) == ["2", "10"]
     assert frames[0].headers["destination"] == "/exchange/mcollective_broadcast/discovery"
     assert frames[0].request.agent == "discovery"
-    assert rpc.counts.duplicates >= 1
-    assert rpc.counts.forged >= 1
+    assert count_incidents()["duplicate"] >= 1
+    assert count_incidents()["forged"] >= 1
 
 
 def test_discovery_survives_a_lost_connection() -> None:

@@ -64,7 +64,7 @@ def test_ruby_messages_are_parsed() -> None:
     assert (request.agent, request.action, request.process_results) == (AGENT, "execute", True)
     assert request.data == {"cmd": b"cat /etc/hiera/x.yaml"}
     reply_envelope = envelope.parse_reply(REPLY, MASTER)
-    assert (reply_envelope.sender, reply_envelope.request_id, reply_envelope.agent) == ("1", REQUEST_ID, AGENT)
+    assert (reply_envelope.sender, reply_envelope.request_id) == ("1", REQUEST_ID)
     reply = envelope.parse_rpc_reply(reply_envelope.body)
     assert (reply.code, reply.text) == (0, "OK")
     assert reply.data == {"stdout": b"a: 1\n", "stderr": b"", "exit_code": 0}
@@ -114,10 +114,7 @@ def _build_modified_reply(**fields: RubyValue) -> bytes:
         _build_modified_reply(senderid=String("\uff11".encode(), "UTF-8")),
         _build_modified_reply(requestid=None),
         _build_modified_reply(requestid=[]),
-        _build_modified_reply(senderagent=7),
         _build_modified_reply(msgtime="now"),
-        _build_modified_reply(filter=[1]),
-        _build_modified_reply(filter={String(b"agent"): 1}),
         dumps([1]),
         dumps(None),
         b"\x04\x08{",

@@ -63,7 +63,7 @@ class Simulator:
             connection.subscribe(echo_destination, _READY_KEY)
             connection.send(Destination(echo_destination, {}), b"ready")
             while (message := connection.receive(self.settings.limits.connect_timeout)) is not None:
-                if message.destination.endswith(_READY_KEY):
+                if message.headers["destination"].endswith(_READY_KEY):
                     break
                 self._accept_request(message)
             on_ready()
@@ -94,14 +94,15 @@ class Simulator:
             self._send_reply(connection, reply_to, reply)
 
     def _accept_request(self, message: Message) -> None:
-        if message.body is None or not message.reply_to:
+        reply_to = message.headers.get("reply-to")
+        if message.body is None or not reply_to:
             return
-        exchange, _, routing_key = message.destination.rpartition("/")
+        exchange, _, routing_key = message.headers["destination"].rpartition("/")
         node_id = routing_key if exchange.endswith("_directed") else None
         raw = decode(message.body, use_base64=self.settings.base64)
         self.received_bytes += message.size
         call = self.nodes.identify_call(raw) if self.latencies else ""
-        request = _QueuedRequest(raw, node_id, message.reply_to, self.clock.monotonic() + self.latencies.get(call, 0.0))
+        request = _QueuedRequest(raw, node_id, reply_to, self.clock.monotonic() + self.latencies.get(call, 0.0))
         if call == "read":
             # Reads arrive in hundreds, and compressing their output takes seconds in all. On real nodes, that does not
             # delay the writes to other nodes, so reads run only while no other request is waiting.

@@ -10,10 +10,11 @@ from typing import Any
 from cachetools import LRUCache
 
 from configdb_sync.fuel.mcollective import envelope
-from configdb_sync.fuel.mcollective.envelope import Envelope, Signer, UnreadableMessageError
+from configdb_sync.fuel.mcollective.envelope import Signer, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import dumps
 from configdb_sync.fuel.nodes.remote.command_output import decode_text
 from tests.support import node_messages
+from tests.support.node_messages import RequestEnvelope
 from tests.support.simulator import agents, scripts
 from tests.support.simulator.agents import AgentReply
 from tests.support.simulator.faults import Fault, FaultKind
@@ -44,7 +45,7 @@ class SimulatedNodes:
     faults: Mapping[str, Fault] = field(default_factory=dict)
     request_count: int = 0
     _last_message: bytes = field(default=b"", repr=False)
-    _last_request: Envelope | None = field(default=None, repr=False)
+    _last_request: RequestEnvelope | None = field(default=None, repr=False)
     # Unmodified nodes with the same base tree give the same reply. Entries hold the base so its id() is not reused.
     _reply_cache: LRUCache[tuple[int, bytes], tuple[object, bytes]] = field(
         default_factory=lambda: LRUCache(_REPLY_CACHE_BYTES, getsizeof=lambda entry: len(entry[1])), repr=False
@@ -76,7 +77,7 @@ class SimulatedNodes:
                 return invocation[0]
         return ""
 
-    def _parse_request(self, raw: bytes) -> Envelope | None:
+    def _parse_request(self, raw: bytes) -> RequestEnvelope | None:
         # The same message usually arrives once for each node, so parse it only once.
         if raw != self._last_message:
             self._last_message, self._last_request = raw, None
@@ -84,7 +85,7 @@ class SimulatedNodes:
                 self._last_request = node_messages.parse_request(raw, self.signer)
         return self._last_request
 
-    def _reply_as_node(self, request: Envelope, node_id: str, now: int) -> Iterator[OutgoingReply]:
+    def _reply_as_node(self, request: RequestEnvelope, node_id: str, now: int) -> Iterator[OutgoingReply]:
         """Yield one node's replies to a request: usually one, but none or two if it has such a fault."""
         fault = self.faults.get(node_id, _NO_FAULT)
         if fault.kind is FaultKind.SILENT:
@@ -102,14 +103,14 @@ class SimulatedNodes:
         if fault.kind is FaultKind.DUPLICATE:
             yield reply
 
-    def _sign_reply(self, request: Envelope, node_id: str, body: bytes, now: int, fault: Fault) -> bytes:
+    def _sign_reply(self, request: RequestEnvelope, node_id: str, body: bytes, now: int, fault: Fault) -> bytes:
         signer = replace(self.signer, identity=fault.name if fault.kind is FaultKind.FOREIGN else node_id)
         if fault.kind is FaultKind.WRONG_HASH:
             signer = replace(signer, psk=signer.psk + _WRONG_KEY_SUFFIX)
         request_id = "0" * 32 if fault.kind is FaultKind.WRONG_REQUEST else request.request_id
         return node_messages.build_reply(signer, body=body, agent=request.agent, request_id=request_id, now=now)
 
-    def _run_action(self, request: Envelope, node_id: str, fault: Fault) -> bytes | None:
+    def _run_action(self, request: RequestEnvelope, node_id: str, fault: Fault) -> bytes | None:
         """Run the requested action on a node. Return the body of its reply, or None if the node would not reply."""
         tree = self.trees[node_id]
         key = (id(tree.base), request.body)
@@ -135,7 +136,7 @@ class SimulatedNodes:
         return body
 
 
-def _is_addressed_to(request: Envelope, node_id: str) -> bool:
+def _is_addressed_to(request: RequestEnvelope, node_id: str) -> bool:
     installed_agents = {"discovery", "execute_shell_command", "uploadfile"}
     recipients = request.filters.get("identity") or [node_id]
     return node_id in recipients and set(request.filters.get("agent") or ()) <= installed_agents
