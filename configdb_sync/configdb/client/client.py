@@ -9,7 +9,7 @@ lost, the client checks whether the write succeeded.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import partial, partialmethod
 from typing import Self
 from urllib.parse import urlencode
 
@@ -371,37 +371,57 @@ class ConfigDBClient:
         """Hash a document like ``jsonvalues.hash_document``, reusing cached digests of identical blocks."""
         return self._documents.hash_document(document)
 
-    def put_values(
+    def put_document(
         self,
         env_id: int,
         levels: LevelPath,
         definition_id: int,
         document: dict[str, Json] | bytes,
         *,
+        kind: str,
         if_match: str | None = None,
         comment: str | None = None,
     ) -> None:
-        """Replace the values document at a level.
+        """Replace a document at a level.
 
         Args:
             document: A JSON object, or its encoded text. Anything else raises ``DocumentError``.
+            kind: ``VALUES`` or ``OVERRIDES``.
             if_match: The expected ETag. If the stored document's ETag differs, ``PreconditionError`` is raised.
             comment: Recorded in the server's history, unless the client's ``ChangeAuthor`` has a comment.
         """
-        self._put_document(env_id, levels, definition_id, VALUES, document, if_match=if_match, comment=comment)
+        body = document if isinstance(document, bytes) else json_bodies.encode(document)
+        if not body.startswith(b"{") or not body.endswith(b"}"):
+            raise DocumentError("a ConfigDB document must be a JSON object")
 
-    def put_overrides(
-        self,
-        env_id: int,
-        levels: LevelPath,
-        definition_id: int,
-        document: dict[str, Json] | bytes,
-        *,
-        if_match: str | None = None,
-        comment: str | None = None,
-    ) -> None:
-        """Replace the overrides document at a level. See ``put_values``."""
-        self._put_document(env_id, levels, definition_id, OVERRIDES, document, if_match=if_match, comment=comment)
+        def is_stored() -> bool:
+            # The write may have succeeded even though its response was lost.
+            try:
+                stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
+                return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))
+            except (ConfigDBError, ValueError):
+                return False
+
+        headers = {} if if_match is None else {"If-Match": if_match}
+        call = ApiCall(
+            "PUT",
+            api_paths.build_document_path(env_id, levels, definition_id, kind),
+            body,
+            headers={
+                **headers,
+                **api_paths.WHOLE_DOCUMENT_HEADERS,
+                **api_paths.build_author_headers(ChangeAuthor(comment=comment)),
+            },
+            idempotent=True,
+            retry_on_conflict=True,
+            is_applied=is_stored,
+            confidential=True,
+        )
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
+            self._connection.call(call)
+
+    put_values = partialmethod(put_document, kind=VALUES)
+    put_overrides = partialmethod(put_document, kind=OVERRIDES)
 
     def lookup(self, env_id: int, levels: LevelPath, definition_id: int) -> LookupResult:
         """Return each top-level key's effective value and the level that supplies it (``/`` or ``/nodes/46/``)."""
@@ -525,47 +545,6 @@ class ConfigDBClient:
             except (ConnectionLostError, ConflictError):
                 continue
         raise ConcurrentChangeError(f"cannot {action}: other clients keep changing the environment")
-
-    def _put_document(
-        self,
-        env_id: int,
-        levels: LevelPath,
-        definition_id: int,
-        kind: str,
-        document: dict[str, Json] | bytes,
-        *,
-        if_match: str | None,
-        comment: str | None,
-    ) -> None:
-        body = document if isinstance(document, bytes) else json_bodies.encode(document)
-        if not body.startswith(b"{") or not body.endswith(b"}"):
-            raise DocumentError("a ConfigDB document must be a JSON object")
-
-        def is_stored() -> bool:
-            # The write may have succeeded even though its response was lost.
-            try:
-                stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
-                return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))
-            except (ConfigDBError, ValueError):
-                return False
-
-        headers = {} if if_match is None else {"If-Match": if_match}
-        call = ApiCall(
-            "PUT",
-            api_paths.build_document_path(env_id, levels, definition_id, kind),
-            body,
-            headers={
-                **headers,
-                **api_paths.WHOLE_DOCUMENT_HEADERS,
-                **api_paths.build_author_headers(ChangeAuthor(comment=comment)),
-            },
-            idempotent=True,
-            retry_on_conflict=True,
-            is_applied=is_stored,
-            confidential=True,
-        )
-        with self._connection.explain_missing_names(env_id, levels, definition_id):
-            self._connection.call(call)
 
 
 def _validate_name(name: str) -> None:

@@ -187,8 +187,7 @@ class EnvironmentImport:
         """Write a document, unless it is already stored. Return whether it was written."""
         if is_json_equal(read_document(self._client, address, kind), document):
             return False
-        put_document = self._client.put_values if kind == VALUES else self._client.put_overrides
-        put_document(address.env, address.levels, address.definition, document)
+        self._client.put_document(address.env, address.levels, address.definition, document, kind=kind)
         self.written_addresses.add(address)
         return True
 
