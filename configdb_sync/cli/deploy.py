@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from dataclasses import replace
+from typing import Any
 
 import click
 
@@ -23,6 +24,8 @@ from configdb_sync.core.deploy.show.report_text import render_rollout_details, r
 from configdb_sync.errors import SettingsError
 
 _LOG = logging.getLogger(__name__)
+_PLAN_OPTIONS = ("node", "role", "redeploy", "retry", "batch", "together", "noop")
+"""The options that affect the plan. The others only matter while the plan is carried out."""
 
 
 @command("deploy", example="configdb-sync deploy --node 3")
@@ -56,26 +59,7 @@ _LOG = logging.getLogger(__name__)
 @click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not supported on Fuel 9.0.")
 @yes_option
 @output_option(RolloutPlanOutput | RolloutReportOutput, formats=("text", "json"))
-def deploy(
-    env: Environment,
-    *,
-    node: tuple[str, ...] | None,
-    role: tuple[str, ...] | None,
-    redeploy: bool,
-    retry: bool,
-    batch: str,
-    together: tuple[str, ...],
-    check: str | None,
-    health_timeout: str | None,
-    allow_degraded: bool,
-    allow_agent_restart: bool,
-    allow_saved_changes: bool,
-    allow_stop: tuple[str, ...],
-    dry_run: bool,
-    noop: bool,
-    yes: bool,
-    output_format: str,
-) -> ExitCode:
+def deploy(env: Environment, *, dry_run: bool, yes: bool, output_format: str, **options: Any) -> ExitCode:
     """Redeploy the nodes whose overrides have changed.
 
     After you confirm the plan, deploys the controllers one at a time, then one canary node for each other role, then
@@ -89,9 +73,7 @@ def deploy(
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_rollout(
-            node=node, role=role, redeploy=redeploy, retry=retry, batch=batch, together=together, noop=noop
-        )
+        plan = env.plan_rollout(**{name: options[name] for name in _PLAN_OPTIONS})
         plan = _replace_parameter_names_in_plan(plan)
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
@@ -106,7 +88,9 @@ def deploy(
             return True
         signals.uninstall()  # No batch is in progress, and the prompt does not check for stop requests.
         try:
-            return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=False)
+            return ask_for_confirmation(
+                "Sync and run Puppet in noop mode?" if options["noop"] else "Deploy?", yes=False
+            )
         except click.Abort:
             # Treat Ctrl-C and Ctrl-D as "no" instead of aborting. This run may have just finished a previously
             # interrupted batch, so the report must still be shown.
@@ -118,24 +102,7 @@ def deploy(
     printer, signals = ProgressPrinter(), SignalHandler()
     signals.install()
     try:
-        report = env.deploy(
-            node=node,
-            role=role,
-            redeploy=redeploy,
-            retry=retry,
-            batch=batch,
-            noop=noop,
-            together=together,
-            check=check,
-            health_timeout=health_timeout,
-            allow_stop=allow_stop,
-            allow_degraded=allow_degraded,
-            allow_agent_restart=allow_agent_restart,
-            allow_saved_changes=allow_saved_changes,
-            confirm=confirm,
-            listener=printer,
-            interruption=signals.interruption,
-        )
+        report = env.deploy(**options, confirm=confirm, listener=printer, interruption=signals.interruption)
     except BaseException as error:
         printer.close()
         show_escaped_lines(getattr(error, "__notes__", ()), err=True)

@@ -32,7 +32,7 @@ class DoctorReport(msgspec.Struct):
 
 @command("doctor", example="configdb-sync doctor --env 1 --role compute")
 @with_session(*SETTING_OPTIONS, needs_state=False)
-@env_option("Also check this environment and its nodes.  [default: the env setting]", required=False)
+@env_option("Also check this environment and its nodes.  [default: the env setting]")
 @selection_options
 @output_option(DoctorReport)
 def doctor(session: Session, *, environment: int | None, output_format: str, **selection: Any) -> ExitCode:

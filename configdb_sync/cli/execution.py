@@ -9,14 +9,14 @@ from __future__ import annotations
 import os
 import sys
 import threading
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal, Self
+from typing import Any, Self
 
 import click
 
-from configdb_sync.api.environment import Environment, Side
+from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import add_environment
@@ -157,21 +157,11 @@ def _build_internal_error(error: Exception) -> ConfigDBSyncError:
     )
 
 
-def sync(
-    env: Environment,
-    writer: ResultWriter,
-    task: StageTask | None = None,
-    *,
-    node: Sequence[str] | None = None,
-    role: Sequence[str] | None = None,
-    accept: Side | None = None,
-    node_changes: Literal["upload", "keep", "undo"] = "upload",
-    within: Collection[str] | None = None,
-    digest: str | None = None,
-) -> ExitCode:
+def sync(env: Environment, writer: ResultWriter, task: StageTask | None = None, **options: Any) -> ExitCode:
     """Run a sync with a time limit, and print its report.
 
     If the sync runs as a deployment stage, the log for the Fuel task is printed instead of the report.
+    ``options`` are passed to ``Environment.sync``.
 
     Call this function only once per command. The sync uses the session's run ID, so a second sync would have the same
     ID.
@@ -200,12 +190,7 @@ def sync(
 
     with create_progress() as listener:
         report = env.sync(
-            node=node,
-            role=role,
-            accept=accept,
-            node_changes=node_changes,
-            within=within,
-            digest=digest,
+            **options,
             stage=None if task is None else task.stage,
             run_id=env.session.run_id,
             listener=listener,

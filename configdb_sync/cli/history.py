@@ -54,7 +54,6 @@ def _with_history(function: F) -> F:
         "The environment ID. Showing a change or using --data-source requires a single environment."
         "  [default: the env setting, or all environments]",
         min_id=0,
-        required=False,
     )
     @data_source_option("Show the versions of this data source, including versions written by other tools.")
     @level_option

@@ -216,7 +216,7 @@ def with_environment(
 
         help_text = "The environment ID.  [default: the env setting, or the only environment]"
         decorated: Any = _source_option(wrapper) if source else wrapper
-        decorated = env_option(help_text, min_id=min_id, required=False)(decorated)
+        decorated = env_option(help_text, min_id=min_id)(decorated)
         return with_session(*setting_names, needs_state=needs_state)(decorated)  # type: ignore[no-any-return]
 
     return decorate
@@ -271,18 +271,14 @@ class DurationRange(FiniteRange):
         return super().convert(value if duration is None else duration / self._unit, param, ctx)
 
 
-def env_option(
-    help_text: str = "The environment ID.", *, min_id: int = 1, required: bool = True, multiple: bool = False
-) -> Callable[[F], F]:
+def env_option(help_text: str, *, min_id: int = 1, multiple: bool = False) -> Callable[[F], F]:
     """Return the ``--env`` option.
 
     The command receives the value as ``environment``, or as ``environments`` if ``multiple`` is true.
     """
     parameter_name = "environments" if multiple else "environment"
     id_type = _EnvironmentId(min_id, MAX_ENVIRONMENT_ID)
-    return target_option(
-        "--env", parameter_name, type=id_type, required=required, multiple=multiple, metavar="N", help=help_text
-    )
+    return target_option("--env", parameter_name, type=id_type, multiple=multiple, metavar="N", help=help_text)
 
 
 def data_source_option(help_text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:

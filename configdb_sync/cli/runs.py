@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from configdb_sync.api.environment import Environment, Side
+from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import APPROVAL_LIFETIME_RUNS, Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -95,15 +95,7 @@ def _stage_option(function: Callable[..., Any]) -> Callable[..., Any]:
 @click.option("--summary", is_flag=True, help="Group the changes that several nodes have in common.")
 @click.option("--exit-code", is_flag=True, help="Exit with status 10 if there are changes to make.")
 def plan(
-    env: Environment,
-    *,
-    node: tuple[str, ...] | None,
-    role: tuple[str, ...] | None,
-    accept: Side | None,
-    output_format: str,
-    report: Path | None,
-    summary: bool,
-    exit_code: bool,
+    env: Environment, *, output_format: str, report: Path | None, summary: bool, exit_code: bool, **options: Any
 ) -> ExitCode:
     """Show what `sync` would change.
 
@@ -114,7 +106,7 @@ def plan(
     writer = ResultWriter(output_format, report, brief=summary)
     writer.check_report_path()
     with create_progress() as listener:
-        sync_plan = env.plan(node=node, role=role, accept=accept, listener=listener)
+        sync_plan = env.plan(listener=listener, **options)
     writer.save(sync_plan)
     writer.show(sync_plan)
     return get_plan_exit_code(sync_plan, report_drift=exit_code)
@@ -130,16 +122,7 @@ def plan(
 @click.option("--digest", metavar="DIGEST", help="Sync only if the changes exactly match the plan with this digest.")
 @click.option("--verbose", is_flag=True, help="List the changes by node, and show all notes.")
 def sync(
-    env: Environment,
-    *,
-    node: tuple[str, ...] | None,
-    role: tuple[str, ...] | None,
-    accept: Side | None,
-    output_format: str,
-    report: Path | None,
-    task: StageTask | None,
-    digest: str | None,
-    verbose: bool,
+    env: Environment, *, output_format: str, report: Path | None, task: StageTask | None, verbose: bool, **options: Any
 ) -> ExitCode:
     """Upload the nodes' settings and write their files.
 
@@ -147,7 +130,7 @@ def sync(
     overrides, to the nodes' files. Changes that remove too many keys are withheld until you allow them with `approve`.
     """
     writer = ResultWriter(output_format, report, brief=not verbose)
-    return execution.sync(env, writer, task, node=node, role=role, accept=accept, digest=digest)
+    return execution.sync(env, writer, task, **options)
 
 
 @command("approve", example="configdb-sync approve 5f3a2c9d41e0")

@@ -90,7 +90,7 @@ _ENVIRONMENTS = Table(
 
 @command("status", example="configdb-sync status --env 1 --html status.html")
 @with_session(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, "levels")
-@env_option("Show only this environment.  [default: the env setting, or all environments]", required=False)
+@env_option("Show only this environment.  [default: the env setting, or all environments]")
 @file_option(
     "--html", "html_file", text="Also write an HTML status page with nodes, runs and documents to FILE (mode 0600)."
 )

@@ -288,20 +288,12 @@ def recover_tenant(tenants: Tenants, *, tenant: str) -> None:
 @_env_option("Move only this environment.")
 @_data_sources_option("Move only this data source; may be repeated.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be moved.")
-def move(
-    tenants: Tenants,
-    *,
-    tenant: str,
-    destination: str,
-    environment: int | None,
-    data_sources: tuple[str, ...],
-    dry_run: bool,
-) -> None:
+def move(tenants: Tenants, *, tenant: str, destination: str, dry_run: bool, **selection: Any) -> None:
     """Move environments or data sources to another tenant.
 
     By default, everything that TENANT owns moves to DESTINATION. If any part cannot be moved, nothing is changed.
     """
-    transfer = tenants.move(tenant, destination, environment=environment, data_sources=data_sources, dry_run=dry_run)
+    transfer = tenants.move(tenant, destination, dry_run=dry_run, **selection)
     if transfer.data_sources:
         show_message(f"{'Would move' if dry_run else 'Moved'} from tenant {tenant!r} to tenant {destination!r}:")
     else:

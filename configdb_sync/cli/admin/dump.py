@@ -47,7 +47,7 @@ def dump(env: Environment, *, levels: tuple[str, ...], encrypt: bool, directory:
 
 @command("load", example="configdb-sync admin load /var/backups/environment-1 --replace")
 @with_session(*CONNECTION_SETTINGS, needs_state=False)
-@env_option("The environment to load into.  [default: the exported environment]", min_id=0, required=False)
+@env_option("The environment to load into.  [default: the exported environment]", min_id=0)
 @click.option("--replace", is_flag=True, help="Overwrite existing documents that differ from the dump.")
 @reason_option
 @_directory_argument
