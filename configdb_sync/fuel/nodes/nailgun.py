@@ -122,4 +122,4 @@ def build_document_file(path: str, document: NodeData) -> NodeFile:
     """Return a ``NodeFile`` that contains ``document`` as JSON. Its digest does not depend on key order."""
     content = dumps(dict(document)).encode("ascii")
     digest = hashlib.sha256(json.dumps(document, sort_keys=True).encode("ascii")).hexdigest()
-    return NodeFile(path, f"/etc/hiera/{path}", content, digest, mode=0o640, owner=0, group=0)
+    return NodeFile(path, f"/etc/hiera/{path}", content, digest)

@@ -12,7 +12,6 @@ import functools
 import hashlib
 import os
 import re
-import stat
 import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -63,7 +62,7 @@ class ReadLimits:
 
 @dataclass(frozen=True)
 class NodeFile:
-    """A file's content, and the attributes that a write must preserve.
+    """A file of a node, as it was read or written.
 
     ``target`` is the absolute path on the node after resolving symlinks, such as ``/etc/fuel/cluster/16/astute.yaml``
     for ``astute.yaml``. ``sha256`` is the hex digest of ``content``. ``modified_at`` is a Unix time from the node's
@@ -74,9 +73,6 @@ class NodeFile:
     target: str
     content: bytes = field(repr=False)
     sha256: str
-    mode: int
-    owner: int
-    group: int
     modified_at: float | None = field(default=None, compare=False)
 
 
@@ -241,17 +237,7 @@ def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileErr
 
 def build_node_file(path: str, target: str, content: bytes, file_stat: os.stat_result) -> NodeFile:
     """Build a ``NodeFile`` from a file's content and ``stat`` result."""
-    sha256 = hashlib.sha256(content).hexdigest()
-    return NodeFile(
-        path,
-        target,
-        content,
-        sha256,
-        stat.S_IMODE(file_stat.st_mode),
-        file_stat.st_uid,
-        file_stat.st_gid,
-        file_stat.st_mtime,
-    )
+    return NodeFile(path, target, content, hashlib.sha256(content).hexdigest(), file_stat.st_mtime)
 
 
 ERRNO_HINTS = {

@@ -253,7 +253,7 @@ class DocumentMachine(RuleBasedStateMachine):
         content = None if self.file_text is None else self.file_text.encode()
         document = None if content is None else READER.read(content)
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
-        file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
+        file = None if content is None else NodeFile("globals.yaml", "/x", content, digest)
         remote = cast(RemoteNode, self.current_environment)
         source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, is_new_node=not remote.has_values)
         source = attach_record(source, self.load_records(), remote, is_stage=False)

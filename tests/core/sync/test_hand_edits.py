@@ -56,7 +56,7 @@ def test_file_that_is_not_rewritten_is_fuels_only_if_it_is_globals_and_was_due(
     data_source: str, has_new_inputs: bool, is_edited: bool, stages: set[Stage]
 ) -> None:
     content = replace_marker(b"a: 1\n", Marker((("a",),)))
-    file = NodeFile(f"{data_source}.yaml", "", content, "sha256", mode=0o600, owner=0, group=0)
+    file = NodeFile(f"{data_source}.yaml", "", content, "sha256")
     record = Record("digest", ("before the edit" if is_edited else file.sha256,))
     source = SourceDocument(data_source, file.path, file, HieraReader().read(content), record)
     source = replace(source, evidence=Evidence(has_new_inputs=has_new_inputs))

@@ -231,7 +231,8 @@ def test_removing_created_files_also_removes_their_directories(tmp_path: Path) -
     nodes = open_nodes(tmp_path)
     first_file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
     second_file = nodes.write("46", "override/b.yaml", NEW_CONTENT, None)
-    assert (first_file.mode, first_file.target) == (0o640, "/etc/hiera/override/node/a.yaml")
+    assert first_file.target == "/etc/hiera/override/node/a.yaml"
+    assert stat.S_IMODE((node_dir / "etc/hiera/override/node/a.yaml").stat().st_mode) == 0o640
     assert stat.S_IMODE((node_dir / "etc/hiera/override/node").stat().st_mode) == 0o750
     assert read_node_file(nodes, "override/node/a.yaml") == first_file
     nodes.remove("46", first_file)
@@ -427,7 +428,8 @@ def test_unprivileged_user_gets_a_permission_error_for_each_protected_file(publi
                 nodes.write("46", path, b"x: 2\\n", snapshot.files.get(path))
             except ConfigDBSyncError as error:
                 print(error)
-        print(nodes.write("46", "override/mine.yaml", b"x: 2\\n", None).owner)
+        nodes.write("46", "override/mine.yaml", b"x: 2\\n", None)
+        print(Path(sys.argv[1], "node-46/etc/hiera/override/mine.yaml").stat().st_uid)
         """,
         str(public_directory),
     ).splitlines()

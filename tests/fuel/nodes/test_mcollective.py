@@ -7,7 +7,6 @@ import hashlib
 import os
 import random
 import shutil
-import stat
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -211,13 +210,7 @@ def test_read_returns_content_and_attributes(nodes_dir: Path, nodes: MCollective
         assert node_snapshot.errors == {}
         for file in node_snapshot.files.values():
             path = nodes_dir / node_id / "root" / file.target.lstrip("/")
-            file_stat = path.stat()
             assert file.content == path.read_bytes()
-            assert (file.mode, file.owner, file.group) == (
-                stat.S_IMODE(file_stat.st_mode),
-                file_stat.st_uid,
-                file_stat.st_gid,
-            )
         assert node_snapshot.files["astute.yaml"].target == f"/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
 
 

@@ -58,8 +58,6 @@ def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path, owner:
     astute = snapshot.files["astute.yaml"]
     assert (astute.content, astute.target) == (ASTUTE, "/etc/fuel/cluster/16/astute.yaml")
     cluster = snapshot.files["override/configuration/cluster.yaml"]
-    file_stat = (nested_dir / "cluster.yaml").stat()
-    assert (cluster.mode, cluster.owner, cluster.group) == (0o640, file_stat.st_uid, file_stat.st_gid)
     assert (cluster.content, cluster.sha256) == (b"a: \xff\0\n", hashlib.sha256(b"a: \xff\0\n").hexdigest())
     assert cluster.target == "/etc/hiera/override/configuration/cluster.yaml"
 

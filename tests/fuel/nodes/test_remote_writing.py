@@ -281,7 +281,7 @@ def test_removing_created_files_also_removes_their_directories(node_dir: Path) -
     nodes = open_nodes(node_dir)
     first_file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
     second_file = nodes.write("46", "override/b.yaml", NEW_CONTENT, None)
-    assert (first_file.mode, first_file.target) == (0o640, "/etc/hiera/override/node/a.yaml")
+    assert first_file.target == "/etc/hiera/override/node/a.yaml"
     assert stat.S_IMODE((node_dir / "etc/hiera/override/node").stat().st_mode) == 0o750
     assert stat.S_IMODE((node_dir / "etc/hiera/override/node/a.yaml").stat().st_mode) == 0o640
     assert read_file(nodes, "override/node/a.yaml") == first_file

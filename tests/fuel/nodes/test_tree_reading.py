@@ -29,7 +29,6 @@ def test_all_yaml_files_are_read_with_their_attributes(tmp_path: Path) -> None:
     astute = snapshot.files["astute.yaml"]
     assert (astute.content, astute.target) == (ASTUTE, "/etc/fuel/cluster/16/astute.yaml")
     cluster = snapshot.files["override/configuration/cluster.yaml"]
-    assert (cluster.mode, cluster.owner, cluster.group) == (0o640, os.geteuid(), os.getegid())
     assert cluster.sha256 == hashlib.sha256(b"a: 1\n").hexdigest()
     assert cluster.target == "/etc/hiera/override/configuration/cluster.yaml"
 

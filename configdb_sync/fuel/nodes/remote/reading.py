@@ -237,9 +237,7 @@ class RemoteNodeReader:
 
     def _add_file(self, relative_path: str, state: FileState, content: bytes, digest: str) -> None:
         target = self._targets_by_path[relative_path]
-        self._files[relative_path] = NodeFile(
-            relative_path, target, content, digest, state.mode, state.owner, state.group, state.modified_at
-        )
+        self._files[relative_path] = NodeFile(relative_path, target, content, digest, state.modified_at)
 
     def _record_chunks(self, chunks: list[FileChunk], stdout: bytes) -> NextStep:
         """Add the received chunks to their downloads, record the finished files, and return the next step."""

@@ -39,7 +39,7 @@ from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, WritablePaths
 
 # A write command prints a status word with optional details, and sometimes a path on a second line.
 _REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z_]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
-_WRITTEN_FILE_PATTERN = re.compile(rb"(?P<mode>[0-7]{1,4}) (?P<owner>\d+) (?P<group>\d+) (?P<sha256>[0-9a-f]{64})")
+_WRITTEN_FILE_PATTERN = re.compile(rb"[0-7]{1,4} \d+ \d+ (?P<sha256>[0-9a-f]{64})")
 _RETRY_HINT = "run the command again"
 _ERRORS_BY_STATUS = {
     "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
@@ -165,11 +165,11 @@ def _build_longest_upload_path(directory: str, temp_name: str) -> str:
 
 
 def _parse_written_file(path: str, target: str, content: bytes, sha256: str, reply: re.Match[bytes]) -> NodeFile:
-    """Return the new file with the attributes that the node reported. Raises ``NodeFileError`` for a wrong digest."""
+    """Return the new file. Raises ``NodeFileError`` if the node reported another digest."""
     match = _WRITTEN_FILE_PATTERN.fullmatch(reply["details"] or b"")
     if match is None or match["sha256"].decode("ascii") != sha256:
         raise NodeFileError("the file on the node does not have the content that was just written", hint=_RETRY_HINT)
-    return NodeFile(path, target, content, sha256, int(match["mode"], 8), int(match["owner"]), int(match["group"]))
+    return NodeFile(path, target, content, sha256)
 
 
 def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: str) -> NodeFileError:
