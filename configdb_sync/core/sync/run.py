@@ -34,7 +34,7 @@ from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.core.sync.decide.override_warnings import find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.node_steps import plan_node
-from configdb_sync.core.sync.owners import NoOwners, Owners
+from configdb_sync.core.sync.owners import Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
@@ -121,7 +121,7 @@ class Run(RunInputs):
     clock: Clock
     journal: RunJournal | None = None
     deadline: Deadline | None = None
-    owners: Owners = field(default_factory=NoOwners)
+    owners: Owners
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: KeyTracker | None = None

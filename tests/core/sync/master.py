@@ -36,6 +36,7 @@ from configdb_sync.infrastructure.store.records import EMPTY_RECORD, RecordStore
 from configdb_sync.infrastructure.store.runs import RunInfo
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
+from tests.support.owners import NoOwners
 from tests.support.trees import create_node_tree
 
 ENV = 5
@@ -161,6 +162,7 @@ class Master:
             options=RunOptions(**{"environment": ENV, "parallel": 1, **options}),
             listener=NullListener(),
             clock=self.clock,
+            owners=NoOwners(),
         )
         return replace(run, **self.run_fields)
 

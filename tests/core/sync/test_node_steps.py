@@ -12,7 +12,6 @@ from configdb_sync.core.overrides.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.rules import Scope
 from configdb_sync.core.sync.decide.unsafe_changes import find_excessive_loss
 from configdb_sync.core.sync.options import Accept, ChangeHandling
-from configdb_sync.core.sync.owners import NoOwners
 from configdb_sync.core.sync.read.fingerprint import compute_files_digest
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.stages import DEFAULT_POLICY, apply_policy_to_report
@@ -31,6 +30,7 @@ from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.approvals import Approvals
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import ENV, Master, list_errors
+from tests.support.owners import NoOwners
 from tests.support.trees import GLOBALS
 
 BARE_ASTUTE = "{uid: '1', fqdn: node-1.example.com, deployment_id: 5}"

@@ -19,6 +19,7 @@ from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NewerFormatError, UnsupportedError
 from tests.support.clocks import ManualClock
+from tests.support.owners import NoOwners
 
 ENV = 5
 DATA_SOURCES = ("astute", "globals")
@@ -31,7 +32,7 @@ def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
 
 
 def load_environment(client: ConfigDBClient, **options: Any) -> RemoteEnvironment:
-    remote = RemoteEnvironment(client, RunOptions(environment=ENV, **options), ManualClock())
+    remote = RemoteEnvironment(client, RunOptions(environment=ENV, **options), ManualClock(), NoOwners())
     remote.load()
     remote.require_data_sources(DATA_SOURCES)
     return remote

@@ -40,7 +40,7 @@ from configdb_sync.core.overrides.plugin_secrets import add_plugin_blocks
 from configdb_sync.core.overrides.secrets import add_secret_fields, read_secret_fields
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.options import RunOptions
-from configdb_sync.core.sync.owners import NoOwners, Owners
+from configdb_sync.core.sync.owners import Owners
 from configdb_sync.core.sync.plan import EnvironmentChange
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
 
@@ -60,7 +60,7 @@ class RemoteEnvironment:
         client: ConfigDBClient,
         options: RunOptions,
         clock: Clock,
-        owners: Owners | None = None,
+        owners: Owners,
         secret_fields: frozenset[Path] = frozenset(),
     ) -> None:
         self._client = client
@@ -70,7 +70,7 @@ class RemoteEnvironment:
         self._level_names = tuple(name for name, _ in options.levels)
         self._recorded_levels: Levels | None = None
         self._default_tenant = self._tenant = options.tenant
-        self._owners: Owners = owners or NoOwners()
+        self._owners = owners
         self._registered_definitions: dict[str, int] | None = None
         self._component_names: dict[int, str] = {}
         self._bookkeeping_id: int | None = None

@@ -54,7 +54,7 @@ def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     yield from _render_section("Notes", append_node_ids(find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)))
     yield from _render_section("Warnings", format_warnings(plan.nodes, plan.warnings))
     yield from _render_section("Nodes not found", plan.missing_ids)
-    yield from _render_footer(plan.nodes, plan.problems, plan.unsafe_digest)
+    yield from _render_footer(plan.problems, plan.unsafe_digest)
 
 
 def render_report_markdown(report: Report) -> Iterator[str]:
@@ -77,7 +77,7 @@ def render_report_markdown(report: Report) -> Iterator[str]:
         yield ""
         yield f"Not processed: {', '.join(map(format_code, report.unattempted_nodes))}"
     yield from _render_section("Warnings", format_warnings(applied_plans))
-    yield from _render_footer(applied_plans, report.problems, report.unsafe_digest)
+    yield from _render_footer(report.problems, report.unsafe_digest)
 
 
 def _uploads_or_writes(change: DocumentChange) -> bool:
@@ -140,9 +140,7 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
         yield f"  - ... and {len(changes) - MAX_CHANGES} more"
 
 
-def _render_footer(
-    plans: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
-) -> Iterator[str]:
+def _render_footer(problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None) -> Iterator[str]:
     yield from _render_section("Problems", format_problems(problems))
     if unsafe_digest:
         yield ""
