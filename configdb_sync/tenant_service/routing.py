@@ -106,9 +106,9 @@ class Match:
     tenant: str | None = None
     environment: int | None = None
     data_source: str | None = None
-    run: str | None = None
-    node: str | None = None
-    rule_set: str | None = None
+    run: str = ""
+    node: str = ""
+    rule_set: str = ""
 
     @property
     def resource(self) -> ResourcePath | None:
@@ -228,21 +228,3 @@ class Request(Generic[QueryT]):
         """The data source in the URL."""
         assert self.match.data_source is not None
         return self.match.data_source
-
-    @property
-    def run(self) -> str:
-        """The run ID in the URL."""
-        assert self.match.run is not None
-        return self.match.run
-
-    @property
-    def node(self) -> str:
-        """The node ID in the URL."""
-        assert self.match.node is not None
-        return self.match.node
-
-    @property
-    def rule_set(self) -> str:
-        """The name of the rule set in the URL."""
-        assert self.match.rule_set is not None
-        return self.match.rule_set

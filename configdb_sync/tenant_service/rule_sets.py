@@ -40,7 +40,7 @@ def show_rule_set(request: Request[Query]) -> ApiResponse:
     managed = _read_rule_set(request)
     if not managed.statuses:
         raise _build_missing_error(request)
-    view = bodies.build_view(request.environment, request.rule_set, managed)
+    view = bodies.build_view(request.environment, request.match.rule_set, managed)
     return respond_with_etag(request, _compute_etag(request, managed.rules, view), lambda: encode_body(view))
 
 
@@ -66,7 +66,7 @@ def delete_rule_set(request: Request[DeleteRulesQuery]) -> ApiResponse:
 def _apply(
     request: Request[Any], entries: Json, reason: Json, *, force: bool = False, must_exist: bool = False
 ) -> ApiResponse:
-    environment_id, name, dry_run = request.environment, request.rule_set, request.query.dry_run
+    environment_id, name, dry_run = request.environment, request.match.rule_set, request.query.dry_run
 
     def check_current_rules(rules: Sequence[Rule]) -> None:
         if must_exist and not rules:
@@ -101,11 +101,15 @@ def _apply(
 
 
 def _read_rule_set(request: Request[Any]) -> ManagedRules:
-    return request.context.require_documents().read_rule_sets(request.environment).get(request.rule_set, ManagedRules())
+    return (
+        request.context.require_documents()
+        .read_rule_sets(request.environment)
+        .get(request.match.rule_set, ManagedRules())
+    )
 
 
 def _build_missing_error(request: Request[Any]) -> HTTPError:
-    return http_error(404, f"environment {request.environment} has no rule set {quote_value(request.rule_set)}")
+    return http_error(404, f"environment {request.environment} has no rule set {quote_value(request.match.rule_set)}")
 
 
 def _compute_etag(request: Request[Any], rules: Sequence[Rule], view: bodies.RuleSetView) -> str:
@@ -140,6 +144,8 @@ def _add_audit_entry(request: Request[Any], change: Change) -> None:
     path = ResourcePath(home_tenant.id, request.environment)
 
     def add_entry(transaction: RegistryTransaction) -> None:
-        transaction.add_audit_entry(path.tenant, path.relative, "rules", name=request.rule_set, change=change.revision)
+        transaction.add_audit_entry(
+            path.tenant, path.relative, "rules", name=request.match.rule_set, change=change.revision
+        )
 
     registry.write(build_request_change_info(request), add_entry)

@@ -53,7 +53,7 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
 def show_node(request: Request[Query]) -> ApiResponse:
     """Show a node with its roles, files, overrides and recent changes."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, nodes.get_node(reader, request.environment, request.node))
+    return _respond_with_view(request, nodes.get_node(reader, request.environment, request.match.node))
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
@@ -71,7 +71,7 @@ def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, runs.get_run(reader, request.environment, request.run))
+    return _respond_with_view(request, runs.get_run(reader, request.environment, request.match.run))
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:

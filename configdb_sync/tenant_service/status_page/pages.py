@@ -215,7 +215,7 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Render a node."""
-    view = nodes.get_node(open_status_reader(request), request.environment, request.node)
+    view = nodes.get_node(open_status_reader(request), request.environment, request.match.node)
     return _render_page(request, "node.html", view)
 
 
@@ -234,7 +234,7 @@ def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
-    view = runs.get_run(open_status_reader(request), request.environment, request.run)
+    view = runs.get_run(open_status_reader(request), request.environment, request.match.run)
     return _render_page(request, "run.html", view)
 
 
