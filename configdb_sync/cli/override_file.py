@@ -15,7 +15,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.wording import format_count, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.formats import output_option, show_json_with_hints
-from configdb_sync.cli.help import DocumentedCommand
+from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     file_option,
     read_text,
@@ -67,9 +67,7 @@ class ApplyOutput(msgspec.Struct):
     errors: list[str]
 
 
-@click.command(
-    "export", cls=DocumentedCommand, example="configdb-sync override export --name cloud --output cloud.yaml"
-)
+@command("export", example="configdb-sync override export --name cloud --output cloud.yaml")
 @with_environment(*READ_SETTINGS)
 @file_option("--output", text="Write to FILE, with mode 0600.  [default: standard output]", allow_dash=True)
 @click.option(
@@ -97,7 +95,7 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
         show_notes([f"Raw overrides are omitted: {omitted_names}"])
 
 
-def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
+def _with_overrides_file(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
     """Add the FILE argument, and parse the overrides file before the settings are loaded.
 
     The order matters because the settings depend on the environment that the file specifies. It also lets
@@ -105,7 +103,7 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
     """
 
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
-    @functools.wraps(command)
+    @functools.wraps(function)
     def run(*, path: Path, environment: int | None, syntax_only: bool, **options: Any) -> ExitCode:
         if syntax_only and (not options["dry_run"] or options["exit_code"] or options["output_format"] != "text"):
             raise SettingsError(
@@ -117,16 +115,12 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
             check_overrides_file(file)
             show_message("The file's syntax is valid. Its keys, nodes and references were not checked.")
             return ExitCode.OK
-        return command(file=file, environment=environment or file.content.environment, **options)
+        return function(file=file, environment=environment or file.content.environment, **options)
 
     return run
 
 
-@click.command(
-    "apply",
-    cls=DocumentedCommand,
-    example="configdb-sync override apply cloud.yaml --prune --dry-run",
-)
+@command("apply", example="configdb-sync override apply cloud.yaml --prune --dry-run")
 @_with_overrides_file
 @with_sync(*RULE_SETTINGS)
 @selection_options

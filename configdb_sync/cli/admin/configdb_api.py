@@ -13,13 +13,13 @@ from configdb_sync.cli.admin.services import (
     show_kept_services,
     show_setup,
 )
-from configdb_sync.cli.help import DocumentedCommand
+from configdb_sync.cli.help import command
 from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.operations.services.presets import CONFIGDB_API
 from configdb_sync.operations.services.tool_credentials import get_tool_directory
 
 
-@click.command("api", cls=DocumentedCommand, example="configdb-sync admin api --user ansible")
+@command("api", example="configdb-sync admin api --user ansible")
 @click.option("--user", metavar="NAME", help="Create a Keystone user for a tool, and write the files that it needs.")
 @listen_option("the ConfigDB API", CONFIGDB_API.default_port)
 @click.option("--disable", is_flag=True, help="Disable the APIs, and remove ConfigDB from the Keystone catalog.")

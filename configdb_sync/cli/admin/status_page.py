@@ -7,16 +7,12 @@ import click
 from configdb_sync.api.admin.status_page import PageSetup, disable_status_page, enable_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, listen_option, show_kept_services, show_setup
-from configdb_sync.cli.help import DocumentedCommand
+from configdb_sync.cli.help import command
 from configdb_sync.cli.output import show_message
 from configdb_sync.operations.services.presets import STATUS_PAGE
 
 
-@click.command(
-    "status-page",
-    cls=DocumentedCommand,
-    example="configdb-sync admin status-page",
-)
+@command("status-page", example="configdb-sync admin status-page")
 @listen_option("the page", STATUS_PAGE.default_port)
 @click.option(
     "--disable", is_flag=True, help="Disable the status page and drift checks, and remove the dashboard links."
