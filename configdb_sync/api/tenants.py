@@ -11,7 +11,6 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -137,11 +136,7 @@ class Tenants:
         """
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
-            deletion = registry.mark_deleted(
-                self._build_change_info(), tenant_id, retention // timedelta(microseconds=1)
-            )
-        environments = [build_tenant_environment(holding) for holding in deletion.holdings]
-        return TenantDeletion(environments, from_microseconds(deletion.purge_after), deletion.warning)
+            return registry.mark_deleted(self._build_change_info(), tenant_id, retention // timedelta(microseconds=1))
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
         """Cancel a tenant's pending deletion, and return the environments where its data will be synced again."""

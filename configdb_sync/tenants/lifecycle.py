@@ -10,11 +10,11 @@ import json
 import shlex
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
+from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, FORMER_HOMES, HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import (
@@ -25,6 +25,7 @@ from configdb_sync.tenants.errors import (
     TenantNotUpdatableError,
 )
 from configdb_sync.tenants.paths import find_text_problem
+from configdb_sync.tenants.results import TenantDeletion, build_tenant_environment
 from configdb_sync.tenants.rows import (
     IS_LIVE,
     PURGE,
@@ -48,21 +49,6 @@ TenantCheck = Callable[[Tenant | None], None]
 
 It is called under the lock with the current tenant, or with None if the tenant does not exist.
 """
-
-
-@dataclass(frozen=True)
-class Deletion:
-    """The result of marking a tenant for deletion.
-
-    Attributes:
-        holdings: The environments in which the tenant owns data.
-        purge_after: The time after which the tenant will be purged, in microseconds since 1970.
-        warning: How the deletion affects Fuel deployments. None if the tenant has no environments.
-    """
-
-    holdings: list[EnvironmentHolding]
-    purge_after: int
-    warning: str | None
 
 
 def validate_metadata(metadata: Mapping[str, str]) -> dict[str, str]:
@@ -226,7 +212,7 @@ def mark_deleted(
     tenant_id: str,
     retention_microseconds: int,
     check_preconditions: TenantCheck = lambda _: None,
-) -> Deletion:
+) -> TenantDeletion:
     """Mark a tenant for deletion. It can be recovered until the retention period ends.
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
@@ -240,7 +226,7 @@ def mark_deleted(
     transaction.add_audit_entry(tenant_id, "", "delete", data_sources=tenant.counts.size)
     holdings = find_live_holdings(transaction.connection, tenant.number)
     warning = describe_deletion_risk(tenant_id, [holding.environment for holding in holdings]) if holdings else None
-    return Deletion(holdings, purge_after, warning)
+    return TenantDeletion(list(map(build_tenant_environment, holdings)), from_microseconds(purge_after), warning)
 
 
 def describe_deletion_risk(tenant_id: str, environment_ids: Collection[int]) -> str:

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply, Reply
-from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_over_bus
+from configdb_sync.fuel.nodes.hiera_backend import BackendRemoval, RemovalRequest, remove_over_bus
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
@@ -281,4 +281,4 @@ def _read_file(nodes: MCollectiveNodes, path: str) -> Any:
 def test_removing_the_hiera_backend_from_a_simulated_node_removes_nothing(tmp_path: Path) -> None:
     rpc = DirectRpc(SimulatedNodes({"46": Tree(load_tree(create_node(tmp_path)))}, SIGNER, {}))
     request = RemovalRequest(16, explicit_nodes=False, dry_run=False)
-    assert list(remove_over_bus(rpc, b"", ["46"], request, timeout=5)) == [RemovalResult("46")]
+    assert list(remove_over_bus(rpc, b"", ["46"], request, timeout=5)) == [BackendRemoval("46", "not-installed")]

@@ -37,7 +37,7 @@ from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, 
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.node_list import NailgunNodeList, get_skip_reason
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
-from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_in_trees, remove_over_bus
+from configdb_sync.fuel.nodes.hiera_backend import BackendRemoval, RemovalRequest, remove_in_trees, remove_over_bus
 from configdb_sync.fuel.nodes.nailgun import NailgunNodes
 from configdb_sync.fuel.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
 from configdb_sync.fuel.nodes.selection import SelectedNodes
@@ -94,7 +94,7 @@ class Provider(ABC):
     @abstractmethod
     def remove_backend(
         self, session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest, /
-    ) -> Iterator[RemovalResult | NodeError]:
+    ) -> Iterator[BackendRemoval | NodeError]:
         """Run the Hiera backend's removal program on the given nodes, or on all nodes if ``node_ids`` is empty."""
 
     def open_all_existing_nodes(self, environment_id: int | None) -> Nodes | None:
@@ -137,7 +137,7 @@ class _BusProvider(Provider):
 
     def remove_backend(
         self, session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
-    ) -> Iterator[RemovalResult | NodeError]:
+    ) -> Iterator[BackendRemoval | NodeError]:
         environment_id, settings = request.environment, session.settings
         expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, environment_id) or ()]
         with open_bus(settings) as bus:
@@ -184,7 +184,7 @@ class _DirectoryProvider(Provider):
 
     def remove_backend(
         self, _session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
-    ) -> Iterator[RemovalResult | NodeError]:
+    ) -> Iterator[BackendRemoval | NodeError]:
         all_ids = self.open_all_existing_nodes(request.environment).list_ids()
         return remove_in_trees(self.root, program, node_ids or all_ids, request)
 

@@ -190,17 +190,6 @@ class LevelResponse(Struct):
     values: list[str]
 
 
-class VersionResponse(Struct):
-    """One entry in the history of a document."""
-
-    version: int
-    author: str
-    run: str | None
-    comment: str | None
-    time: str
-    digest: str
-
-
 class DefinitionSummary(Struct):
     """The ID and name of a resource definition."""
 

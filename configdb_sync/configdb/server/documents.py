@@ -14,9 +14,8 @@ from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.configdb.client import level_merge
-from configdb_sync.configdb.client.model import Etags
+from configdb_sync.configdb.client.model import DocumentVersion, Etags
 from configdb_sync.configdb.server import schema
-from configdb_sync.configdb.server.api_types import VersionResponse
 from configdb_sync.configdb.server.contents import DocumentContent, build_content
 from configdb_sync.configdb.server.document_paths import (
     ROOT,
@@ -227,7 +226,7 @@ def _build_304_if_unchanged(request: ConfigDBRequest, etag: str) -> ApiResponse 
 def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
     """List the retained versions of a document, newest first."""
 
-    def fetch_versions(connection: Connection) -> list[VersionResponse]:
+    def fetch_versions(connection: Connection) -> list[DocumentVersion]:
         location = locate_document(connection, environment_id, path)
         query = (
             select(*(_VERSIONS.c[name] for name in ("number", "author", "run", "comment", "time", "digest")))
@@ -236,7 +235,7 @@ def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentP
             .order_by(_VERSIONS.c.number.desc())
         )
         return [
-            VersionResponse(row.number, row.author, row.run, row.comment, format_timestamp(row.time), row.digest)
+            DocumentVersion(row.number, format_timestamp(row.time), row.digest, row.author, row.run, row.comment)
             for row in connection.execute(query)
         ]
 

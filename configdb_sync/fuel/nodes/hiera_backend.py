@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
 import msgspec
 
@@ -55,20 +56,25 @@ class RemovalRequest:
         return str(self.environment), "yes" if self.explicit_nodes else "no", "dry-run" if self.dry_run else "remove"
 
 
-@dataclass(frozen=True)
-class RemovalResult:
-    """The result of removing the Hiera backend from one node.
+class BackendRemoval(msgspec.Struct, frozen=True):
+    """The outcome of removing the Hiera backend from one node.
 
     Attributes:
-        paths: The backend files that were removed, or that a dry run would remove.
-        operator_config: The path of a settings file that was kept because the operator wrote it.
-        other_environment: If the node was skipped because it belongs to another environment, that environment's ID.
+        result: The outcome, such as ``removed`` or ``failed``. ``installed`` means that a dry run found the backend.
+            ``skipped`` means that the node belongs to a different environment.
+        paths: The files that were removed or, in a dry run, would be removed.
+        kept_config: The path of the backend's settings file, if an operator wrote it by hand. The file is left on the
+            node, and is reported because it may contain a password.
+        other_environment: The ID of the environment that a skipped node belongs to.
     """
 
-    node_id: str
+    node: str
+    result: Literal["removed", "installed", "not-installed", "skipped", "failed"]
     paths: tuple[str, ...] = ()
-    operator_config: str | None = None
+    kept_config: str | None = None
     other_environment: int | None = None
+    message: str | None = None
+    hint: str | None = None
 
 
 class _RemovalReport(msgspec.Struct):
@@ -97,7 +103,7 @@ def build_removal_program(package_parent: Path) -> bytes:
 
 def remove_over_bus(
     rpc: Rpc, program: bytes, node_ids: Sequence[str], request: RemovalRequest, *, timeout: float
-) -> Iterator[RemovalResult | NodeError]:
+) -> Iterator[BackendRemoval | NodeError]:
     """Remove the backend over MCollective and yield one result per node as it arrives. Raises ``BusError``."""
     command = CommandBuilder(max(1, round(timeout))).build_ruby_command(program, "/", *request.arguments)
     for node_id, output in Agents(rpc, timeout).run_all(command, node_ids):
@@ -106,7 +112,7 @@ def remove_over_bus(
 
 def remove_in_trees(
     root: Path, program: bytes, node_ids: Sequence[str], request: RemovalRequest
-) -> Iterator[RemovalResult | NodeError]:
+) -> Iterator[BackendRemoval | NodeError]:
     """Remove the backend from the local trees ``<root>/node-<id>`` and yield one result per node.
 
     Raises ``SettingsError`` if Ruby is not installed.
@@ -132,7 +138,7 @@ def remove_in_trees(
             )
 
 
-def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalRequest) -> RemovalResult | NodeError:
+def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalRequest) -> BackendRemoval | NodeError:
     """Turn a node's output into its result, or into an error if the removal failed or the environment is wrong."""
     report = _parse_report(output.stdout)
     failure = describe_command_failure(output)
@@ -142,7 +148,10 @@ def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalR
         return NodeError(escape_name(report.error), node=node_id)
     environment, paths = report.environment, tuple(map(escape_name, report.paths))
     if environment == request.environment or (environment is None and (request.explicit_nodes or not paths)):
-        return RemovalResult(node_id, paths, report.operator_config and escape_name(report.operator_config))
+        kept_config = report.operator_config and escape_name(report.operator_config)
+        if not paths:
+            return BackendRemoval(node_id, "not-installed", kept_config=kept_config)
+        return BackendRemoval(node_id, "installed" if request.dry_run else "removed", paths, kept_config)
     if environment is None:
         return NodeError(
             f"the Hiera backend is installed ({', '.join(paths)}), but the node's environment is unknown",
@@ -155,7 +164,7 @@ def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalR
             hint="the node was not changed; check the node ID and the environment",
             node=node_id,
         )
-    return RemovalResult(node_id, other_environment=environment)
+    return BackendRemoval(node_id, "skipped", other_environment=environment)
 
 
 def _parse_report(stdout: bytes) -> _RemovalReport | None:
