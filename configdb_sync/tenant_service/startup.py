@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.admin.serve import ServiceOptions, read_public_credentials, read_token
+from configdb_sync.api.admin.serve import read_public_credentials, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.status import decide_statuses
 from configdb_sync.api.wiring.embedded import EMBEDDED
 from configdb_sync.api.wiring.outside_changes import track_outside_changes
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
+from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.keystone.passwords import log_in, revoke
@@ -27,43 +27,17 @@ from configdb_sync.infrastructure.web.service import JsonFormatter, TextFormatte
 from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import service
-from configdb_sync.tenant_service.context import ApiLimits
 from configdb_sync.tenant_service.policy import TenantTokenAccess
+from configdb_sync.tenant_service.service import TenantServiceOptions
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions
 from configdb_sync.tenants.outbox_worker import LazyClient
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
-from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
-from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
+from configdb_sync.tenants.status_drivers import DriverServices, load_drivers
 
 _REQUEST_RETRY_POLICY = RetryPolicy(attempts=2, max_elapsed=5.0)
 """A client is waiting for the response, so give up on ConfigDB quickly. Pending work is retried later."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class TenantServiceOptions(ServiceOptions):
-    """The options of the tenant service; see ``configdb-sync serve tenants --help``.
-
-    ``retention`` is in days, ``max_age`` in seconds, and the rates are requests per second for each worker.
-    """
-
-    admin: str = "127.0.0.1:8083"
-    public: str | None = None
-    admin_role: str = "admin"
-    read_role: str | None = None
-    tenant_tokens: bool = False
-    public_cloud: str | None = None
-    retention: float = DEFAULT_RETENTION_DAYS
-    listed: int = 100
-    drivers: str = ",".join(DEFAULT_DRIVERS)
-    max_age: float = 10
-    usage_log: Path | None = None
-    rate: float = 100
-    admin_rate: float = 0
-    metrics_tenants: int = 100
-    log_format: str = "text"
 
 
 def run_tenant_service(
@@ -113,10 +87,10 @@ def check_tenant_service(session: Session, options: TenantServiceOptions) -> dic
     ``run_tenant_service``.
     """
     config = _build_service(session, options)
-    service.check_listeners(config)
+    service.check_listeners(options)
     with closing(session.open_registry(connections=1)) as registry:
         config.drivers(registry, LazyClient(session.open_client), lambda _driver: None)
-    return {"admin": config.admin} | ({} if config.public is None else {"public": config.public})
+    return options.listeners
 
 
 def _build_service(session: Session, options: TenantServiceOptions) -> service.TenantsService:
@@ -152,25 +126,16 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
     with closing(session.open_registry(connections=1)) as registry:
         authentication.create_public_access(registry)
     return service.TenantsService(
-        admin=parse_listen_address(options.admin, "--admin"),
+        options,
         access=authentication.create_admin_access,
         database_url=session.database_url,
         configdb_database_url=session.configdb_database_url,
-        unauthenticated=options.auth == "none",
-        public=None if options.public is None else parse_listen_address(options.public, "--public"),
         public_access=authentication.create_public_access,
-        transport=options.transport,
-        limits=ApiLimits(retention=int(options.retention * MICROSECONDS_PER_DAY)),
         connect=lambda: session.open_client(policy=_REQUEST_RETRY_POLICY),
         drivers=create_driver_chain,
         documents=lambda client: ServiceApi(session, client),
         status_page=create_status_page,
         policy=create_policy,
-        max_listed=options.listed,
-        usage_log=options.usage_log,
-        rate=options.rate,
-        admin_rate=options.admin_rate,
-        metrics_tenants=options.metrics_tenants,
     )
 
 

@@ -13,10 +13,7 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.http.listen_address import ListenAddress
-from configdb_sync.infrastructure.web.access import OpenAccess
-from configdb_sync.infrastructure.web.service import TransportOptions
-from configdb_sync.tenant_service.service import TenantsService, check_listeners
+from configdb_sync.tenant_service.service import TenantServiceOptions, check_listeners
 from tests.support.processes import build_environ, run_in_background
 from tests.tenants.support import SERVE_TENANTS, run_cli_command, wait_for_admin_endpoint
 
@@ -25,17 +22,15 @@ from tests.tenants.support import SERVE_TENANTS, run_cli_command, wait_for_admin
     ("admin_host", "options", "expected_flag"),
     [
         ("0.0.0.0", {}, "--tls-cert"),
-        ("127.0.0.1", {"public": ListenAddress("10.0.0.1", 2)}, "--tls-cert"),
-        ("127.0.0.1", {"public": ListenAddress("127.0.0.2", 1)}, "--public"),
-        ("127.0.0.1", {"unauthenticated": True, "transport": TransportOptions(behind_proxy=True)}, "--auth"),
-        ("127.0.0.1", {"transport": TransportOptions(certificate=Path("x"))}, "--tls-key"),
+        ("127.0.0.1", {"public": "10.0.0.1:2"}, "--tls-cert"),
+        ("127.0.0.1", {"public": "127.0.0.2:1"}, "--public"),
+        ("127.0.0.1", {"auth": "none", "behind_proxy": True}, "--auth"),
+        ("127.0.0.1", {"tls_cert": Path("x")}, "--tls-key"),
     ],
 )
 def test_unsafe_listener_is_rejected(admin_host: str, options: dict[str, Any], expected_flag: str) -> None:
     with pytest.raises(SettingsError, match=expected_flag):
-        check_listeners(
-            TenantsService(ListenAddress(admin_host, 1), OpenAccess, "sqlite:///x", "sqlite:///y", **options)
-        )
+        check_listeners(TenantServiceOptions(admin=f"{admin_host}:1", **options))
 
 
 @contextmanager

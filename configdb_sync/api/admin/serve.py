@@ -36,7 +36,7 @@ _MIN_TOKEN_LENGTH = 16
 
 
 @dataclass(frozen=True, kw_only=True)
-class ServiceOptions:
+class ServiceOptions(TransportOptions):
     """The options that the ConfigDB server and the tenant service share.
 
     Attributes:
@@ -52,16 +52,6 @@ class ServiceOptions:
     operator_projects: str = "admin,services"
     policy_file: Path | None = None
     refused_rate: float = 10
-    tls_cert: Path | None = None
-    tls_key: Path | None = None
-    behind_proxy: bool = False
-    workers: int = 2
-    threads: int = 4
-
-    @property
-    def transport(self) -> TransportOptions:
-        """The options of the web server."""
-        return TransportOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
 
     def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
         """Create a ``Bulkhead``, which limits how many of an endpoint's threads may call Keystone concurrently.
@@ -186,7 +176,7 @@ def _build_server_settings(
 
     @functools.cache
     def open_state_database() -> Database:
-        return open_store(session.database_url, connections=options.transport.threads)
+        return open_store(session.database_url, connections=options.threads)
 
     def create_hooks(application: app.ConfigDBApplication) -> SessionHooks:
         # SQLite needs free space to open a database that no process has open. Keep the state database open, so that
@@ -199,7 +189,7 @@ def _build_server_settings(
     create_policy()  # Reports an invalid policy before the fork.
     return app.ServerSettings(
         listen=parse_listen_address(options.listen),
-        transport=options.transport,
+        transport=options,
         access=create_access,
         create_hooks=create_hooks,
         database_url=database_url,

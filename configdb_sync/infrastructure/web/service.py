@@ -35,10 +35,10 @@ MAX_CONNECTIONS = 1500
 
 @dataclass(frozen=True)
 class TransportOptions:
-    """TLS, proxy and concurrency options. ``certificate`` and ``key`` are PEM files and must be set together."""
+    """TLS, proxy and concurrency options. ``tls_cert`` and ``tls_key`` are PEM files and must be set together."""
 
-    certificate: Path | None = None
-    key: Path | None = None
+    tls_cert: Path | None = None
+    tls_key: Path | None = None
     behind_proxy: bool = False
     workers: int = 2
     threads: int = 4
@@ -46,19 +46,19 @@ class TransportOptions:
     @property
     def scheme(self) -> str:
         """``http`` or ``https``."""
-        return "http" if self.certificate is None else "https"
+        return "http" if self.tls_cert is None else "https"
 
     def create_tls_context(self) -> ssl.SSLContext | None:
         """Return the server's TLS context, or None without TLS. Raises ``SettingsError``."""
-        if self.certificate is None:
+        if self.tls_cert is None:
             return None
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         try:
             # Without a password, an encrypted key would prompt for one on the terminal.
-            context.load_cert_chain(self.certificate, self.key, password=lambda: b"")
+            context.load_cert_chain(self.tls_cert, self.tls_key, password=lambda: b"")
         except (OSError, ValueError) as error:
             raise SettingsError(
-                f"cannot load the certificate {self.certificate} and its key: {error}",
+                f"cannot load the certificate {self.tls_cert} and its key: {error}",
                 hint="both files must be in PEM format, and the key must not have a passphrase",
             ) from None
         return context
@@ -73,15 +73,14 @@ def check_exposure(listen: ListenAddress, options: TransportOptions, *, unauthen
     - The service is reachable over the network, and has neither a TLS certificate nor a proxy in front of it.
     - The TLS certificate or key is unusable.
     """
-    certificate, key = options.certificate, options.key
-    if (certificate is None) != (key is None):
+    if (options.tls_cert is None) != (options.tls_key is None):
         raise SettingsError("TLS needs both a certificate and a key", hint="pass both --tls-cert and --tls-key")
     if unauthenticated and (not listen.is_loopback or options.behind_proxy):
         raise SettingsError(
             f"--auth none would expose all passwords to anyone who can reach {listen.format()}",
             hint="use --auth token, or listen on 127.0.0.1 without a proxy",
         )
-    if not listen.is_loopback and certificate is None and not options.behind_proxy:
+    if not listen.is_loopback and options.tls_cert is None and not options.behind_proxy:
         raise SettingsError(
             f"listening on {listen.format()} without TLS would send passwords in clear text",
             hint="pass --tls-cert and --tls-key, pass --behind-proxy if a proxy terminates TLS, or listen on 127.0.0.1",

@@ -97,7 +97,7 @@ def test_server_serves_https_and_rejects_a_missing_key_file(tmp_path: Path) -> N
         ("example.org", TransportOptions(), False, "--tls-cert"),
         ("0.0.0.0", TransportOptions(behind_proxy=True), True, "--auth token"),
         ("127.0.0.1", TransportOptions(behind_proxy=True), True, "--auth token"),
-        ("127.0.0.1", TransportOptions(certificate=Path("c")), True, "--tls-key"),
+        ("127.0.0.1", TransportOptions(tls_cert=Path("c")), True, "--tls-key"),
     ],
 )
 def test_unsafe_exposure_is_rejected(
