@@ -5,10 +5,9 @@ Secrets are rejected, because other users of the machine can see a command's arg
 
 from __future__ import annotations
 
-from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.jsonvalues import Json, iter_scalars
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_assignment
 from configdb_sync.core.overrides.validation import Untyped, unwrap_value
 from configdb_sync.errors import SettingsError
@@ -24,6 +23,6 @@ def parse_non_secret_assignment(assignment: str, secret_hint: str) -> tuple[KeyP
 
 def reject_secrets(key: KeyPath, value: Json, hint: str) -> None:
     """Raise ``SettingsError`` if a value contains a secret. ``hint`` explains how to pass the secret safely."""
-    for path, leaf in typed.iter_leaves(value, key):
+    for path, leaf in iter_scalars(value, key):
         if is_secret_path(path) and not isinstance(leaf, bool | None):
             raise SettingsError(f"{format_key(path)} is a secret, and other users can see your command line", hint=hint)

@@ -34,10 +34,10 @@ from configdb_sync.fuel.nailgun import connect
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connection import NailgunConnection
 from configdb_sync.infrastructure.http.session import RetryPolicy
-from configdb_sync.infrastructure.http.tokens import FixedToken
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from tests.support.fixtures import YAML_LOADER, require_data
 from tests.support.keystone import EXISTING_TOKEN, PASSWORD, PROJECT, USER, StubKeystone
+from tests.support.tokens import FixedToken
 from tests.support.transactions import STAGE_TASKS, Reply, StoredTransaction, TransactionEngine
 
 Handler = Callable[[Request], Response]

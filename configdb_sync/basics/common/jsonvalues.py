@@ -339,3 +339,15 @@ def find_changed_paths(
             yield from find_changed_paths(before.get(key, ABSENT), after.get(key, ABSENT), (*path, key))
     else:
         yield path
+
+
+def iter_scalars(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:
+    """Yield ``(path, value)`` for each scalar in a nested structure of mappings and lists."""
+    if isinstance(value, dict):
+        for key, child in value.items():
+            yield from iter_scalars(child, (*path, key))
+    elif isinstance(value, list):
+        for index, child in enumerate(value):
+            yield from iter_scalars(child, (*path, str(index)))
+    else:
+        yield path, value

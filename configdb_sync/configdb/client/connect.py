@@ -39,7 +39,6 @@ def connect(
     endpoint: str,
     *,
     token_file: Path | None = None,
-    token: str | None = None,
     author: ChangeAuthor | None = None,
     limits: TransferLimits | None = None,
     workers: int = 4,
@@ -53,7 +52,7 @@ def connect(
 ) -> ConfigDBClient:
     """Return a client for the ConfigDB at ``endpoint``, which is a URL or ``catalog``.
 
-    If ``endpoint`` is a URL, the client authenticates with ``token`` or ``token_file``. If neither is given and the
+    If ``endpoint`` is a URL, the client authenticates with ``token_file``. If no file is given and the
     server requires a Keystone token, the client uses the credentials in ``environ``. No request is sent until the
     client is first used.
 
@@ -91,8 +90,6 @@ def connect(
         login = load_keystone_session()
         endpoint, catalog_error = _discover_endpoint(login, fallback)
         token_source, ca_file, insecure = login, ca_file or login.cloud.ca_file, login.insecure
-    elif token is not None:
-        token_source = tokens.FixedToken(token)
     elif token_file is not None:
         token_source = tokens.from_file(token_file)
     base_url = CONFIGDB.parse_base_url(endpoint)

@@ -40,14 +40,10 @@ class ServerConnection:
     """A thread-safe connection to one ConfigDB server, which detects and caches the server's capabilities."""
 
     def __init__(self, session: ApiSession) -> None:
+        self.base_url = session.base_url
         self._session = session
         self._capabilities: Capabilities | None = None
         self._detection_lock = threading.Lock()
-
-    @property
-    def base_url(self) -> str:
-        """The server's URL, without credentials."""
-        return self._session.base_url
 
     def close(self) -> None:
         """Close the pooled connections."""
@@ -224,16 +220,12 @@ class SerializingTransport:
     """
 
     def __init__(self, transport: Transport, timeout: float) -> None:
+        self.base_url = transport.base_url
         self._transport = transport
         self._timeout = timeout
         self._lock = threading.Lock()
         self._allows_concurrency = False
         self._response_count = 0
-
-    @property
-    def base_url(self) -> str:
-        """The server's URL, without credentials."""
-        return self._transport.base_url
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """Send a request (see ``Transport.send``). Raises ``ConnectionLostError`` if it times out in the queue."""

@@ -130,18 +130,6 @@ def render_lookup(lookup_result: Mapping[str, tuple[Json, str]], output_format: 
     return "\n".join(f"{level_path}\t{key}\t{_dump_json(value)}" for key, (value, level_path) in lookup_result.items())
 
 
-def iter_leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:
-    """Yield ``(path, value)`` for each scalar in a nested structure of mappings and lists."""
-    if isinstance(value, dict):
-        for key, child in value.items():
-            yield from iter_leaves(child, (*path, key))
-    elif isinstance(value, list):
-        for index, child in enumerate(value):
-            yield from iter_leaves(child, (*path, str(index)))
-    else:
-        yield path, value
-
-
 class _NoAliasDumper(yaml.SafeDumper):
     """Writes a repeated value in full each time, without anchors."""
 

@@ -16,10 +16,9 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.jsonvalues import Document, Json, iter_scalars
 from configdb_sync.basics.common.masking import MIN_COPY_LENGTH, Masker, Path, is_secret_path
 from configdb_sync.basics.common.secret_patterns import find_labeled_secrets, is_secret_flag
-from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.rule_set import RuleSet
 from configdb_sync.core.overrides.service_options import iter_option_leaves
@@ -30,7 +29,7 @@ _FIELDS_KEY = "masked_fields"
 def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documents: Iterable[Document] = ()) -> Masker:
     """Return a masker for the secrets in an environment's ``bookkeeping`` document, rules and ``documents``."""
     rules = [*rule_set.rules, *rule_set.former_rules]
-    leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
+    leaves = [leaf for rule in rules if rule.sensitive for _, leaf in iter_scalars(rule.value)]
     # An option's value and its `secret` flag may be set by separate rules.
     flagged_keys = [
         (*path[:-1], "value")

@@ -149,9 +149,8 @@ def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalR
     environment, paths = report.environment, tuple(map(escape_name, report.paths))
     if environment == request.environment or (environment is None and (request.explicit_nodes or not paths)):
         kept_config = report.operator_config and escape_name(report.operator_config)
-        if not paths:
-            return BackendRemoval(node_id, "not-installed", kept_config=kept_config)
-        return BackendRemoval(node_id, "installed" if request.dry_run else "removed", paths, kept_config)
+        result: Literal["installed", "removed"] = "installed" if request.dry_run else "removed"
+        return BackendRemoval(node_id, result if paths else "not-installed", paths, kept_config)
     if environment is None:
         return NodeError(
             f"the Hiera backend is installed ({', '.join(paths)}), but the node's environment is unknown",

@@ -47,35 +47,30 @@ class HttpTransport:
         ca_option: str,
         upgrade_to_tls: bool = False,
     ) -> None:
-        self._base_url = base_url
+        self.base_url = base_url
         self._ca_option = ca_option
         self._limits = limits or TransferLimits()
         self._session = requests.Session()
         self._session.cookies.set_policy(http.cookiejar.DefaultCookiePolicy(allowed_domains=[]))
         adapter_class = (
             TlsRedirectAdapter
-            if upgrade_to_tls and not urls.is_loopback_host(urls.get_host(self._base_url))
+            if upgrade_to_tls and not urls.is_loopback_host(urls.get_host(self.base_url))
             else DeadlineAdapter
         )
         adapter = adapter_class(self._limits.total, workers, ignore_hostname=ignore_hostname and ca_file is not None)
         self._session.mount("http://", adapter)
         self._session.mount("https://", adapter)
         verify: bool | str = str(ca_file) if ca_file is not None else not insecure
-        self._send_options = self._session.merge_environment_settings(self._base_url, {}, True, verify, None)
-        if urls.is_loopback_host(urls.get_host(self._base_url)):
+        self._send_options = self._session.merge_environment_settings(self.base_url, {}, True, verify, None)
+        if urls.is_loopback_host(urls.get_host(self.base_url)):
             self._send_options["proxies"] = {}
         if insecure and ca_file is None:
             self._send_options["verify"] = False
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
 
-    @property
-    def base_url(self) -> str:
-        """The server's URL, without credentials."""
-        return self._base_url
-
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``."""
-        url = self._base_url + request.path
+        url = self.base_url + request.path
         outgoing_request = requests.Request(
             request.method,
             urls.add_cache_buster(url) if request.method == "GET" else url,
@@ -92,28 +87,28 @@ class HttpTransport:
                 return HttpResponse(response.status_code, headers, self._read_body(response))
         except requests.exceptions.SSLError as error:
             message, hint = tls_errors.explain(error, self._ca_option)
-            raise TLSError(f"{self._base_url}: {message}; nothing was sent", hint=hint) from None
+            raise TLSError(f"{self.base_url}: {message}; nothing was sent", hint=hint) from None
         except UnsafeRedirectError as error:
             raise UnexpectedResponseError(
-                f"{self._base_url}: {error}", hint="configure the URL that the server redirects to"
+                f"{self.base_url}: {error}", hint="configure the URL that the server redirects to"
             ) from None
         except (requests.exceptions.InvalidURL, UnicodeError, requests.exceptions.InvalidHeader) as error:
             raise UnexpectedResponseError(
-                f"{self._base_url}: cannot send the request ({tls_errors.describe_cause(error)})"
+                f"{self.base_url}: cannot send the request ({tls_errors.describe_cause(error)})"
             ) from None
         except (requests.exceptions.RequestException, urllib3.exceptions.HTTPError, OSError) as error:
-            raise ConnectionLostError(f"{self._base_url}: {tls_errors.describe_cause(error)}") from None
+            raise ConnectionLostError(f"{self.base_url}: {tls_errors.describe_cause(error)}") from None
 
     def _read_body(self, response: requests.Response) -> bytes:
         if response.headers.get("Content-Encoding", "identity").lower() != "identity":
-            raise UnexpectedResponseError(f"{self._base_url} sent a response with an unrequested content encoding")
+            raise UnexpectedResponseError(f"{self.base_url} sent a response with an unrequested content encoding")
         chunks: list[bytes] = []
         received_bytes = 0
         for chunk in response.iter_content(_CHUNK_BYTES):
             received_bytes += len(chunk)
             if received_bytes > self._limits.max_response_bytes:
                 raise UnexpectedResponseError(
-                    f"{self._base_url} sent a response larger than {self._limits.max_response_bytes} bytes"
+                    f"{self.base_url} sent a response larger than {self._limits.max_response_bytes} bytes"
                 )
             chunks.append(chunk)
         return b"".join(chunks)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from itertools import starmap
 from typing import TypeVar
 
@@ -107,14 +107,6 @@ def _join_leaf_values(body: bytes) -> str:
     """Return the scalar values in a JSON body, one per line. Keys are omitted because they are not secret."""
     text = body.decode("utf-8", "replace")
     try:
-        return "\n".join(str(leaf) for leaf in _iter_leaf_values(json.loads(text)))
+        return "\n".join(str(leaf) for _, leaf in jsonvalues.iter_scalars(json.loads(text)))
     except (ValueError, RecursionError):
         return text
-
-
-def _iter_leaf_values(value: Json) -> Iterator[Json]:
-    if isinstance(value, (dict, list)):
-        for child in value.values() if isinstance(value, dict) else value:
-            yield from _iter_leaf_values(child)
-    else:
-        yield value

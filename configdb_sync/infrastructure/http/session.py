@@ -173,6 +173,7 @@ class ApiSession:
         policy: RetryPolicy | None = None,
         timing: Timing | None = None,
     ) -> None:
+        self.base_url = transport.base_url
         self._transport = transport
         self._peer = peer
         self._token_source = token
@@ -181,11 +182,6 @@ class ApiSession:
         self._resolve_redirect = resolve_redirect
         self._policy = policy or RetryPolicy()
         self._timing = timing or Timing()
-
-    @property
-    def base_url(self) -> str:
-        """The server's URL, without credentials."""
-        return self._transport.base_url
 
     def close(self) -> None:
         """Close the pooled connections."""

@@ -26,21 +26,6 @@ class TokenSource(Protocol):
         """Return a replacement for ``rejected_token``, or None if no other token is available."""
 
 
-class FixedToken:
-    """A token that cannot be renewed."""
-
-    def __init__(self, token: str) -> None:
-        self._token = validate_token(token, "the token")
-
-    def get_token(self) -> str:
-        """Return the token."""
-        return self._token
-
-    def renew(self, rejected_token: str) -> str | None:
-        """Return None if the server rejected this token, because it cannot be replaced. Otherwise, return it."""
-        return self._token if rejected_token != self._token else None
-
-
 class RenewableToken:
     """A token that is fetched on first use, and again after it is rejected. All threads share the token."""
 

@@ -67,13 +67,9 @@ class InProcessTransport:
     """
 
     def __init__(self, application: WSGIApplication, shutdown: Callable[[], None] | None = None) -> None:
+        self.base_url = "embedded:"  # A placeholder, because this server has no URL.
         self._application = application
         self._shutdown = shutdown
-
-    @property
-    def base_url(self) -> str:
-        """A placeholder, because this server has no URL."""
-        return "embedded:"
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``. Exceptions from the application propagate."""

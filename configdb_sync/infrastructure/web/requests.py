@@ -142,7 +142,8 @@ def _build_repetition_error(kind: str, name: str) -> HTTPError:
     return http_error(400, f"{kind} {sanitize_line(name, _MAX_NAME_LENGTH)} appears more than once")
 
 
-_TAG = re.compile(r'(?P<weak>W/)?"(?P<tag>[\x21\x23-\x7e\x80-\xff]*)"')
+_TAG = re.compile(r'(W/)?"([\x21\x23-\x7e\x80-\xff]*)"')
+_TAG_LIST = re.compile(rf"[ \t,]*(?:{_TAG.pattern}[ \t]*,[ \t,]*)*(?:{_TAG.pattern}[ \t]*)?")
 _MAX_CONDITION_LENGTH = 4096
 _TAG_LENGTH = 40
 
@@ -227,27 +228,17 @@ def parse_entity_tags(header_name: str, text: str) -> EntityTags:
     text = text.strip(" \t")
     if text == "*":
         return EntityTags(any=True)
-    strong_tags: set[str] = set()
-    weak_tags: set[str] = set()
-    expects_tag = True
-    position = 0
-    while position < len(text):
-        character = text[position]
-        match = _TAG.match(text, position) if expects_tag else None
-        if character in " \t":
-            position += 1
-        elif character == ",":
-            expects_tag = True
-            position += 1
-        elif match:
-            (weak_tags if match["weak"] else strong_tags).add(match["tag"])
-            expects_tag = False
-            position = match.end()
-        else:
-            raise ValueError(f"{header_name} is malformed at character {position + 1}")
-    if not strong_tags and not weak_tags:
+    valid_part = _TAG_LIST.match(text)
+    assert valid_part is not None  # The pattern also matches an empty string.
+    if valid_part.end() < len(text):
+        raise ValueError(f"{header_name} is malformed at character {valid_part.end() + 1}")
+    tags = _TAG.findall(text)
+    if not tags:
         raise ValueError(f"{header_name} contains no entity tag")
-    return EntityTags(strong=frozenset(strong_tags), weak=frozenset(weak_tags))
+    return EntityTags(
+        strong=frozenset(tag for is_weak, tag in tags if not is_weak),
+        weak=frozenset(tag for is_weak, tag in tags if is_weak),
+    )
 
 
 def compute_etag(*parts: object) -> str:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import socket
+import tempfile
 import threading
 from collections.abc import Iterator
 from dataclasses import replace
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -40,11 +43,12 @@ def connect_to_fake_server(
     *scripts: Script, limits: TransferLimits = LIMITS, attempts: int = 3
 ) -> Iterator[tuple[ScriptedServer, ConfigDBClient]]:
     policy = RetryPolicy(attempts=attempts)
-    with (
-        scripted_http.run_server(*scripts) as server,
-        connect(server.url, token=TOKEN, limits=limits, policy=policy, timing=fake_timing()) as client,
-    ):
-        yield server, client
+    with scripted_http.run_server(*scripts) as server, tempfile.NamedTemporaryFile("w") as token_file:
+        token_file.write(TOKEN)
+        token_file.flush()
+        options: dict[str, Any] = {"limits": limits, "policy": policy, "timing": fake_timing()}
+        with connect(server.url, token_file=Path(token_file.name), **options) as client:
+            yield server, client
 
 
 @pytest.mark.parametrize("status", [200, 404, 500])

@@ -12,11 +12,12 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connection import NAILGUN, NailgunConnection
 from configdb_sync.infrastructure.http.connections import HttpTransport
 from configdb_sync.infrastructure.http.session import RetryPolicy
-from configdb_sync.infrastructure.http.tokens import FixedToken, TokenSource
+from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from tests.configdb.client.support import fake_timing
 from tests.support.keystone import EXISTING_TOKEN
 from tests.support.nailgun import RELEASES, Nailgun, create_nailgun, load_nailgun, serve_nailgun
+from tests.support.tokens import FixedToken
 
 ClientFactory = Callable[..., NailgunClient]
 

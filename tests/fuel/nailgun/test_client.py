@@ -22,9 +22,10 @@ from configdb_sync.errors import (
 )
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import PluginLink, parse_nodes
-from configdb_sync.infrastructure.http.tokens import FixedToken, RenewableToken
+from configdb_sync.infrastructure.http.tokens import RenewableToken
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from tests.support.nailgun import Nailgun, serve_nailgun, serve_redirects
+from tests.support.tokens import FixedToken
 
 ClientFactory = Callable[..., NailgunClient]
 

@@ -13,13 +13,13 @@ from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import AccessError, SettingsError, UnavailableError, UnexpectedResponseError
 from configdb_sync.fuel.nailgun.connect import connect
 from configdb_sync.infrastructure.http.session import RetryPolicy
-from configdb_sync.infrastructure.http.tokens import FixedToken
 from configdb_sync.infrastructure.keystone import authentication
 from tests.configdb.client.support import fake_timing
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.infrastructure.keystone.fake import ENVIRON, KEYSTONE, FakeKeystone
 from tests.peers import keystone as peer_keystone
 from tests.support.nailgun import Nailgun
+from tests.support.tokens import FixedToken
 
 NAILGUN = "https://master.example:8443"
 POLICY = RetryPolicy(attempts=1)

@@ -72,9 +72,3 @@ def test_client_and_server_reject_a_token_file_that_is_not_private(token_file: P
 def test_missing_token_file_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="No such file"):
         tokens.from_file(tmp_path / "none").get_token()
-
-
-def test_fixed_token_cannot_be_renewed() -> None:
-    token_source = tokens.FixedToken("CANARY")
-    assert token_source.renew("CANARY") is None
-    assert "CANARY" not in repr(token_source)
