@@ -10,6 +10,7 @@ from typing import Self
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_message_id
 from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, BrokerConnection, BrokerPool, check_broker
@@ -29,7 +30,6 @@ from configdb_sync.fuel.mcollective.transport import BrokerLostError, Message
 _log = logging.getLogger(__name__)
 _DISCARDED = "discarded a message: %s"
 _DISCOVERY_AGENT = "discovery"
-_MAX_NODES_IN_ERROR = 5
 _PING_INTERVAL_SECONDS = 1.0
 _GRACE_SECONDS = 0.1
 _MAX_OVERDUE_POLLS = 1000
@@ -468,14 +468,11 @@ class _ReplyFilter:
 
 
 def _build_aborted_call_error(error: BrokerLostError, pending_ids: list[str], lost_connections: int) -> BusError:
-    listed_ids = ", ".join(pending_ids[:_MAX_NODES_IN_ERROR])
-    if len(pending_ids) > _MAX_NODES_IN_ERROR:
-        listed_ids += f" and {len(pending_ids) - _MAX_NODES_IN_ERROR} more"
     node_count = len(pending_ids)
     connections_phrase = f"{lost_connections} connections" if lost_connections > 1 else "the connection"
     message = (
         f"{error.message}; gave up after losing {connections_phrase} to the broker, with no reply from {node_count}"
-        f" nodes: {listed_ids}"
+        f" nodes: {format_names(pending_ids)}"
     )
     return BrokerLostError(
         message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent

@@ -181,13 +181,10 @@ class Lease:
     def release(self) -> None:
         """Release the lease."""
         self._released.set()
-        try:
-            self.database.write(
-                lambda connection: connection.execute(sa.delete(LEASES).where(self._build_own_row_filter()))
-            )
-        except ConfigDBSyncError:
-            # The lease expires by itself, and this error must not hide the result of the work.
-            return
+        statement = sa.delete(LEASES).where(self._build_own_row_filter())
+        # The lease expires by itself, and an error must not hide the result of the work.
+        with suppress(ConfigDBSyncError):
+            self.database.write(lambda connection: connection.execute(statement))
 
     @contextmanager
     def keep_alive(self) -> Iterator[None]:
@@ -202,11 +199,9 @@ class Lease:
 
     def _renew_until_released(self) -> None:
         while not self._released.wait(RENEW_INTERVAL_SECONDS) and not self._lost:
-            try:
+            # If renewals keep failing, check() stops the work before the lease can expire.
+            with suppress(ConfigDBSyncError):
                 self.renew()
-            except ConfigDBSyncError:
-                # If renewals keep failing, check() stops the work before the lease can expire.
-                continue
 
     def _build_own_row_filter(self) -> sa.ColumnElement[bool]:
         return sa.and_(LEASES.c.name == self.name, LEASES.c.holder == self.holder, LEASES.c.host == self.host)
