@@ -1,4 +1,6 @@
-"""A token source for tests."""
+"""Token sources for tests."""
+
+from pathlib import Path
 
 from configdb_sync.infrastructure.http.tokens import RenewableToken
 
@@ -8,3 +10,11 @@ class FixedToken(RenewableToken):
 
     def __init__(self, token: str) -> None:
         super().__init__(lambda: token)
+
+
+def write_token_file(directory: Path, token: str) -> Path:
+    """Write ``token`` to a file that only its owner can read."""
+    path = directory / "token"
+    path.touch(mode=0o600)
+    path.write_text(token, encoding="ascii")
+    return path

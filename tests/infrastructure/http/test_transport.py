@@ -17,6 +17,7 @@ from configdb_sync.errors import ConnectionLostError, SettingsError, TLSError
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from tests.configdb.client.support import fake_timing
+from tests.support.tokens import write_token_file
 from tests.support.tools import require_tool
 
 
@@ -57,6 +58,11 @@ def run_server(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, lis
             thread.join()
 
 
+@pytest.fixture
+def token_file(tmp_path: Path) -> Path:
+    return write_token_file(tmp_path, "CANARY")
+
+
 @pytest.fixture(scope="module")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     """A self-signed certificate for 127.0.0.1 and its key."""
@@ -85,21 +91,23 @@ def https_server(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tup
 
 
 @pytest.mark.slow
-def test_unknown_ca_fails_before_the_token_is_sent(https_server: tuple[str, list[tuple[int, str]]]) -> None:
+def test_unknown_ca_fails_before_the_token_is_sent(
+    token_file: Path, https_server: tuple[str, list[tuple[int, str]]]
+) -> None:
     """The server receives no request."""
     url, requests = https_server
-    with connect(url, token="CANARY", timing=fake_timing()) as client:
+    with connect(url, token_file=token_file, timing=fake_timing()) as client:
         with pytest.raises(TLSError, match="certificate cannot be verified"):
             client.list_components()
         assert requests == []
 
 
 def test_configured_ca_is_trusted(
-    https_server: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
+    token_file: Path, https_server: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
 ) -> None:
     url, requests = https_server
     certificate_file, _ = certificate
-    with connect(url, token="CANARY", ca_file=certificate_file) as client:
+    with connect(url, token_file=token_file, ca_file=certificate_file) as client:
         assert client.list_components() == []
     assert [token for _, token in requests] == ["CANARY"]
 
@@ -124,12 +132,12 @@ def test_missing_ca_file_is_rejected() -> None:
         connect("https://configdb.example", ca_file=Path("/nonexistent/ca.pem"))
 
 
-def test_https_to_a_plain_server_fails_without_sending_the_token() -> None:
+def test_https_to_a_plain_server_fails_without_sending_the_token(token_file: Path) -> None:
     with run_server() as (port, requests):
         policy = RetryPolicy(attempts=1)
         limits = TransferLimits(connect=2, read=2, total=3)
         with (
-            connect(f"https://127.0.0.1:{port}", token="CANARY", policy=policy, limits=limits) as client,
+            connect(f"https://127.0.0.1:{port}", token_file=token_file, policy=policy, limits=limits) as client,
             pytest.raises((TLSError, ConnectionLostError)),
         ):
             client.list_components()
