@@ -9,8 +9,6 @@ from alembic import op
 
 revision = "v0001"
 down_revision = None
-branch_labels = None
-depends_on = None
 
 
 def _build_id_type() -> sa.types.TypeEngine[int]:

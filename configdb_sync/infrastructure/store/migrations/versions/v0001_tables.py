@@ -13,8 +13,6 @@ from sqlalchemy.dialects import postgresql
 
 revision = "v0001"
 down_revision = None
-branch_labels = None
-depends_on = None
 
 _STATUSES = ("active", "build", "error")
 

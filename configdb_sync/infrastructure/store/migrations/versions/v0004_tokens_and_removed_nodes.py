@@ -11,8 +11,6 @@ from alembic import op
 
 revision = "v0004"
 down_revision = "v0003"
-branch_labels = None
-depends_on = None
 
 
 def upgrade() -> None:

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 revision = "v0005"
 down_revision = "v0004"
-branch_labels = None
-depends_on = None
 
 
 def upgrade() -> None:

@@ -7,8 +7,6 @@ from alembic import op
 
 revision = "v0007"
 down_revision = "v0006"
-branch_labels = None
-depends_on = None
 
 
 def upgrade() -> None:

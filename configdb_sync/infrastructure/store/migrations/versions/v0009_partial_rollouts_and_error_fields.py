@@ -23,8 +23,6 @@ from configdb_sync.infrastructure.store.encryption import EncryptedBytes, Encryp
 
 revision = "v0009"
 down_revision = "v0008"
-branch_labels = None
-depends_on = None
 
 _MANUAL_FIX_PATTERNS = {
     "drifted": "there is no earlier version to restore$",
