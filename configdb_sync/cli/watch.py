@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, replace
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -207,20 +208,12 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
 
 
 def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
-    watch_round, report = check.result.round, check.sync_report
+    watch_round, sync = check.result.round, None
+    if (report := check.sync_report) is not None:
+        sync = AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source)
     return WatchedEnvironment(
-        environment=watch_round.environment,
-        started=watch_round.started,
-        finished=watch_round.finished,
-        outcome=watch_round.outcome,
-        text=add_environment(watch_round.text, watch_round.environment),
-        last_completed=watch_round.last_completed,
-        nodes=watch_round.nodes,
-        overrides=watch_round.overrides,
-        expiring=watch_round.expiring,
-        sync=None
-        if report is None
-        else AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source),
+        **asdict(replace(watch_round, text=add_environment(watch_round.text, watch_round.environment))),
+        sync=sync,
         findings=[msgspec.structs.replace(finding, **finding.location) for finding in check.result.findings],
     )
 

@@ -253,7 +253,7 @@ def _fetch_node_statuses(session: Session, environment_id: int | None) -> dict[s
                 nodes = nailgun.list_nodes(environment_id)
             return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
     with suppress(ConfigDBSyncError):
-        if (member_ids := session.list_member_ids(environment_id)) is not None:
+        if (member_ids := session.master.list_node_ids(environment_id)) is not None:
             return dict.fromkeys(member_ids)
         with session.open_client() as client:
             return dict.fromkeys(node.id for node in session.load_inventory(client, environment_id).nodes) or None

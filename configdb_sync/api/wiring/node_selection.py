@@ -64,7 +64,7 @@ def _resolve_names_and_roles(
             return [node.id for node in select_nodes(stored_nodes, *selection)]
     # Without a list of the environment's nodes, an unresponsive node would be skipped silently. Expect a reply from
     # every stored node, so that selecting an unresponsive node fails the run.
-    lacks_node_list = provider.is_remote and not nailgun_nodes and session.list_member_ids(environment_id) is None
+    lacks_node_list = provider.is_remote and not nailgun_nodes and session.master.list_node_ids(environment_id) is None
     expected_ids = [node.id for node in stored_nodes] if lacks_node_list else []
     with open_source(session, source, RunOptions(environment_id)) as node_source:
         return select_in_source(

@@ -288,10 +288,6 @@ class Session:
         """An object that provides access to Fuel's files when this machine is a Fuel master."""
         return MASTER
 
-    def list_member_ids(self, environment_id: int) -> frozenset[str] | None:
-        """Return the IDs of an environment's nodes without asking Nailgun; see ``Master.list_node_ids``."""
-        return MASTER.list_node_ids(environment_id)
-
     def get_default_trust(self, url: str) -> Trust:
         """Return how to verify the TLS certificate of a server for which no CA file is configured.
 

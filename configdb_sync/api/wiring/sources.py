@@ -131,7 +131,7 @@ class _BusProvider(Provider):
                 nodes = connect_nodes(expected_ids=_list_expected_ids(node_list, options.nodes))
                 yield NodeSource(SelectedNodes(nodes, node_list, node_list.by_id.keys(), options.nodes), node_list)
             else:
-                member_ids = session.list_member_ids(environment_id)
+                member_ids = session.master.list_node_ids(environment_id)
                 nodes = connect_nodes(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
                 yield NodeSource(SelectedNodes(nodes, None, member_ids, options.nodes, report_skipped_nodes))
 

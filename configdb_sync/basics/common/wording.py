@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import TypeVar
 
 from configdb_sync.errors import ConfigDBSyncError
+
+T = TypeVar("T")
 
 _MAX_NAMED_FILES = 3
 
@@ -85,6 +88,16 @@ def format_names(names: Iterable[str]) -> str:
     if len(name_list) <= 10:
         return ", ".join(name_list)
     return f"{', '.join(name_list[:10])}, ... ({len(name_list)})"
+
+
+def list_first(
+    items: Sequence[T], limit: int, format_item: Callable[[T], str], prefix: str = "", advice: str = ""
+) -> Iterator[str]:
+    """Yield a line for each of the first ``limit`` items, and one that counts the rest and ends with ``advice``."""
+    for item in items[:limit]:
+        yield prefix + format_item(item)
+    if len(items) > limit:
+        yield f"{prefix}... and {len(items) - limit} more{advice}"
 
 
 def sanitize_line(text: str, max_length: int | None = None) -> str:

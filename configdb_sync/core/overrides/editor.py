@@ -205,7 +205,7 @@ class OverrideEditor(OverrideView):
             # The change is now committed. If a node cannot be rendered, the error is reported and the next sync repairs
             # the node.
             with LargeBlockCache().activate():
-                errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
+                errors = self.render_nodes(plan.node_data, plan.rule_set, plan.keys)
             return replace(plan.result, errors=errors)
         raise _build_contention_error()
 
@@ -237,7 +237,7 @@ class OverrideEditor(OverrideView):
                     rule_set, document, etag, has_history_entry=bool(request.failure_reason)
                 ):
                     continue
-                for error in self._render_and_store_nodes(node_data, rule_set, keys):
+                for error in self.render_nodes(node_data, rule_set, keys):
                     _LOG.warning("the effective data in ConfigDB is outdated until the next sync: %s", error)
             held = hold_editor.summarize()
             if request.node_ids is None:
@@ -252,15 +252,6 @@ class OverrideEditor(OverrideView):
         hold_editor = self._build_hold_editor(current, node_data)
         request.edit(hold_editor)
         return not hold_editor.rule_set.is_same_version(current)
-
-    def render_nodes(
-        self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None = None
-    ) -> tuple[ConfigDBSyncError, ...]:
-        """Render the current rules for nodes that were read with these top-level ``keys``, and return any errors.
-
-        Call this method after the values or the raw overrides have changed.
-        """
-        return self._render_and_store_nodes(node_data, rule_set, keys)
 
     def _plan_change(self, request: ChangeRequest, rules_document: Document) -> _PlannedChange:
         """Apply a request to the stored rules in memory, validate the outcome against the nodes, and preview it."""
@@ -522,10 +513,10 @@ class OverrideEditor(OverrideView):
         for source in filter(rendering.is_changed, rendering.data.values):
             self.check_writable(source)
 
-    def _render_and_store_nodes(
+    def render_nodes(
         self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None
     ) -> tuple[ConfigDBSyncError, ...]:
-        """Render and store the nodes' blocks, and return any errors.
+        """Render and store the blocks of nodes that were read with these top-level ``keys``, and return any errors.
 
         The operation is retried if another master, which does not share the lock, makes a concurrent change.
         """

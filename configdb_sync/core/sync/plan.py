@@ -51,7 +51,6 @@ class Digests:
 
     file: str | None
     stored: str
-    effective_before: str
     values: str
     target: str
 

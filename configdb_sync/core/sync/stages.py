@@ -9,7 +9,7 @@ The stage log is world-readable, so it never contains values. Its last line tell
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 
@@ -23,6 +23,7 @@ from configdb_sync.basics.common.wording import (
     format_node_ids,
     format_problems,
     group_by_line,
+    list_first,
     sanitize_line,
 )
 from configdb_sync.core.overrides.derived_values import GLOBALS
@@ -158,8 +159,9 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
         yield format_note_log_line(node_ids, note)
     warnings = format_warnings(node.plan for node in report.nodes)
     warnings += group_by_line(_describe_uploaded_edits(report))
-    yield from _limit_lines(warnings, report.run_id, prefix="note: ")
-    yield from _limit_lines(format_problems(report.problems), report.run_id)
+    advice = f": configdb-sync history show {report.run_id}"
+    yield from list_first(warnings, MAX_LOGGED_PROBLEMS, shorten_message, "note: ", advice)
+    yield from list_first(format_problems(report.problems), MAX_LOGGED_PROBLEMS, shorten_message, advice=advice)
     if report.unattempted_nodes:
         yield f"not processed: {shorten_message(format_names(report.unattempted_nodes))}"
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):
@@ -185,14 +187,6 @@ def _describe_uploaded_edits(report: Report) -> Iterator[tuple[str, str]]:
             if change.node_changes and change.data_source in node.uploaded_sources:
                 warning = f"{change.path}: the file was changed outside this deployment, and was uploaded to ConfigDB"
                 yield node.plan.node, warning
-
-
-def _limit_lines(lines: Sequence[str], run_id: str, prefix: str = "") -> Iterator[str]:
-    """Yield up to ``MAX_LOGGED_PROBLEMS`` lines, followed by the command that shows any remaining lines."""
-    for line in lines[:MAX_LOGGED_PROBLEMS]:
-        yield shorten_message(prefix + line)
-    if len(lines) > MAX_LOGGED_PROBLEMS:
-        yield f"{prefix}... and {len(lines) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {run_id}"
 
 
 def _format_override_progress(report: Report) -> str:

@@ -469,7 +469,7 @@ def test_interrupted_write_is_no_success_and_repeating_it_completes_it(
     cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(OverrideEditor, "_render_and_store_nodes", lambda *_: (UnavailableError("down"),))
+        patch.setattr(OverrideEditor, "render_nodes", lambda *_: (UnavailableError("down"),))
         assert put(api, PORT).status == 503
     assert (put(api, PORT).status, cloud.read_effective(2)["nova"]["port"]) == (200, 8)
     assert (read_rules(cloud).revision, len(list_audit_entries(api))) == (1, 1)

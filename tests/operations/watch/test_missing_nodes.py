@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.wiring import sources
-from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.fuel.nodes.node_files import BUS_LOCATION
+from configdb_sync.fuel.plugin.fuel_settings import Master
 from tests.support.command_line import CommandLine
 
 pytestmark = pytest.mark.slow
@@ -58,7 +58,7 @@ def test_unresponsive_node_is_reported_without_nailgun(
 ) -> None:
     monkeypatch.setattr(sources, "open_bus", lambda _: nullcontext())
     monkeypatch.setattr(sources, "_connect_bus_nodes", lambda *_, **__: FakeBusNodes(nodes_dir, env=5))
-    monkeypatch.setattr(Session, "list_member_ids", lambda *_: member_ids)
+    monkeypatch.setattr(Master, "list_node_ids", lambda *_: member_ids)
     synced_cli("override", "set", "use_syslog=false", "--node", 2)
     silent_tree = (nodes_dir / "node-2").rename(tmp_path / "silent")
     result = synced_cli("sync", "--from", "mcollective")

@@ -29,7 +29,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
-from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
@@ -168,7 +168,7 @@ def _find_unrecorded_keys(source: SourceDocument, record: Record, *, may_be_copy
                 if state.node_value is ABSENT or (key,) not in source.marker.added
             }
             recorded_paths += [path for path, _ in iter_written_changes(copied)]
-    return tuple(path for path in source.marker.keys if not _overlaps_any(path, recorded_paths))
+    return tuple(path for path in source.marker.keys if not overlaps_any(path, recorded_paths))
 
 
 def _find_values_of_overrides(
@@ -214,11 +214,11 @@ def _recover_keys(
         uncertain_paths = [*lost_paths, *old_unknown_leaves, *source.marker.unknown]
         unknown_leaves = []
         for leaf in iter_written_leaves(key, state):
-            is_marked = _overlaps_any(leaf.path, source.marker.keys)
+            is_marked = overlaps_any(leaf.path, source.marker.keys)
             is_explained = _is_explained(leaf, source, outdated, remote)
             if is_marked and not is_explained:
                 ambiguous_leaves.append(leaf.path)
-            if not (is_marked and is_explained) or _overlaps_any(leaf.path, uncertain_paths):
+            if not (is_marked and is_explained) or overlaps_any(leaf.path, uncertain_paths):
                 unknown_leaves.append(leaf.path)
         if not is_json_equal(base_value, state.written_values[0]):
             overridden[key] = replace(state, unknown_leaves=tuple(unknown_leaves))
@@ -249,7 +249,7 @@ def _find_base_value(
     lost_paths = []
     for path in paths:
         has_parent = len(path) == 1 or isinstance(get_value(file_values, path[:-1]), dict)
-        if path[0] != key or not has_parent or _overlaps_any(path, base_leaves):
+        if path[0] != key or not has_parent or overlaps_any(path, base_leaves):
             continue
         value = get_value(stored, path)
         if path in marker.added:
@@ -264,10 +264,6 @@ def _find_base_value(
             lost_paths.append(path)
         base_leaves[path] = value
     return replace_leaves(file_values, base_leaves, file_values).get(key, ABSENT), lost_paths
-
-
-def _overlaps_any(path: KeyPath, other_paths: Collection[KeyPath]) -> bool:
-    return any(is_overlapping(path, other) for other in other_paths)
 
 
 def has_lost_base_values(source: SourceDocument, remote: RemoteNode) -> bool:

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.basics.common.wording import append_node_ids, format_count, format_names, format_problems
+from configdb_sync.basics.common.wording import append_node_ids, format_count, format_names, format_problems, list_first
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import Report
@@ -116,11 +116,11 @@ def _render_change_groups(plans: Sequence[NodePlan]) -> Iterator[str]:
         yield ""
         yield f"Nodes {format_code(format_names(group.nodes))}"
         yield ""
-        changes = group.ranked_changes
-        for text, node_ids in changes[:MAX_CHANGES]:
-            yield f"- {format_code(text)}{f', nodes {format_code(format_names(node_ids))}' if node_ids else ''}"
-        if len(changes) > MAX_CHANGES:
-            yield f"- ... and {len(changes) - MAX_CHANGES} more"
+        yield from list_first(group.ranked_changes, MAX_CHANGES, lambda change: _format_grouped_change(*change), "- ")
+
+
+def _format_grouped_change(text: str, node_ids: Sequence[str]) -> str:
+    return format_code(text) + (f", nodes {format_code(format_names(node_ids))}" if node_ids else "")
 
 
 def _render_document_change(change: DocumentChange) -> Iterator[str]:
@@ -134,10 +134,7 @@ def _render_document_change(change: DocumentChange) -> Iterator[str]:
 
 
 def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
-    for change in changes[:MAX_CHANGES]:
-        yield f"  - {format_code(format_leaf_change(change))}"
-    if len(changes) > MAX_CHANGES:
-        yield f"  - ... and {len(changes) - MAX_CHANGES} more"
+    return list_first(changes, MAX_CHANGES, lambda change: format_code(format_leaf_change(change)), "  - ")
 
 
 def _render_footer(problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None) -> Iterator[str]:
@@ -152,7 +149,4 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
         yield ""
         yield f"### {title} ({len(lines)})"
         yield ""
-        for line in lines[:MAX_SECTION_LINES]:
-            yield f"- {format_code(line)}"
-        if len(lines) > MAX_SECTION_LINES:
-            yield f"- ... and {len(lines) - MAX_SECTION_LINES} more"
+        yield from list_first(lines, MAX_SECTION_LINES, format_code, "- ")

@@ -12,6 +12,7 @@ from configdb_sync.basics.common.wording import (
     format_names,
     format_node_ids,
     format_problems,
+    list_first,
     sanitize_line,
 )
 from configdb_sync.basics.hiera.keys import format_key
@@ -220,21 +221,18 @@ def _render_document_change(
 
 
 def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
-    for change in changes[:MAX_CHANGES]:
-        yield f"    {format_leaf_change(change)}"
-    if len(changes) > MAX_CHANGES:
-        yield f"    ... and {len(changes) - MAX_CHANGES} more"
+    return list_first(changes, MAX_CHANGES, format_leaf_change, "    ")
 
 
 def _render_change_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
     for group in groups:
         yield ""
         yield f"{sanitize_line(group.name)}: {group.action} ({format_node_ids(group.nodes)})"
-        changes = group.ranked_changes
-        for text, node_ids in changes[:MAX_CHANGES]:
-            yield f"    {text}{f' ({format_node_ids(node_ids)})' if node_ids else ''}"
-        if len(changes) > MAX_CHANGES:
-            yield f"    ... and {len(changes) - MAX_CHANGES} more"
+        yield from list_first(group.ranked_changes, MAX_CHANGES, lambda change: _format_grouped_change(*change), "    ")
+
+
+def _format_grouped_change(text: str, node_ids: Sequence[str]) -> str:
+    return f"{text} ({format_node_ids(node_ids)})" if node_ids else text
 
 
 def _render_unchanged_nodes(plans: Sequence[NodePlan]) -> Iterator[str]:
@@ -256,10 +254,7 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
     if lines:
         yield ""
         yield title
-        for line in lines[:MAX_SECTION_LINES]:
-            yield f"  {sanitize_line(line)}"
-        if len(lines) > MAX_SECTION_LINES:
-            yield f"  ... and {len(lines) - MAX_SECTION_LINES} more; the JSON output lists all of them"
+        yield from list_first(lines, MAX_SECTION_LINES, sanitize_line, "  ", "; the JSON output lists all of them")
 
 
 class PrintablePlan(Plan):
