@@ -94,10 +94,11 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
 
     def count_values(connection: Connection) -> Counter[str | None]:
         counts: Counter[str | None] = Counter()
-        read_revision(connection, tables, database.description)  # A newer release may encrypt other columns.
-        existing_names = sa.inspect(connection).get_table_names()
+        # Only the migrations may still have to create a table. After them, a missing table is damage.
+        is_migrated = read_revision(connection, tables, database.description) == tables.head
         for table in tables.encrypted_tables:
-            for column in table.encrypted_columns if table.name in existing_names else ():
+            exists = is_migrated or sa.inspect(connection).has_table(table.name)
+            for column in table.encrypted_columns if exists else ():
                 prefix_expression = select_prefix(column)
                 query = (
                     sa.select(prefix_expression.label("prefix"), sa.func.count())
