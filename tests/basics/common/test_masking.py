@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.basics.common.jsonvalues import iter_scalars
 from configdb_sync.basics.common.masking import Masker, is_secret_path
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.configdb.client.typed import iter_leaves
 from tests.support.canaries import SECRET_TEXTS, build_secret_settings
 from tests.support.fixtures import require_data
 
@@ -131,7 +131,7 @@ def test_real_settings_have_no_false_positive() -> None:
         paths = [path for path in directory.rglob("*.yaml") if b": " in path.read_bytes()]
         documents = [HieraReader().read(path.read_bytes()).values for path in paths]
         masker = MASKER.with_secrets_in(documents)
-        for path, leaf in (leaf for document in documents for leaf in iter_leaves(document)):
+        for path, leaf in (leaf for document in documents for leaf in iter_scalars(document)):
             assert masker.mask_path(path) == path
             assert is_secret_path(path) or masker.mask(path, leaf) == leaf or "://" in leaf, path
 

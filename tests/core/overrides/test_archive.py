@@ -54,7 +54,7 @@ def build_block(source: str, key: str, value: object = 1) -> BlockChange:
 def record(storage: OverrideStorage, count: int = 1, **fields: Any) -> None:
     for _ in range(count):
         document, etag = storage.read_rules_document()
-        rule_set = RuleSet.from_document(document)
+        rule_set = storage.parse_rules(document)
         assert storage.write_rules(rule_set.apply(build_change(rule_set.revision + 1, **fields)), document, etag)
 
 

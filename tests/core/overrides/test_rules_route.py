@@ -459,7 +459,7 @@ def test_write_is_refused_during_a_sync_and_for_a_deleted_tenant(cloud: Cloud, a
         reply = put(api, PORT)
     assert (reply.status, "retry-after" in reply.headers) == (409, True)
     with closing(cloud.env.session.open_registry()) as registry:
-        registry.mark_deleted(CHANGE_INFO, "admin", 10**18)
+        registry.mark_deleted(CHANGE_INFO, "admin", 10**12)
     reply = put(api, PORT)
     assert (reply.status, "marked for deletion" in reply.json["error"]["message"]) == (409, True)
     assert read_rules(cloud).revision == 0

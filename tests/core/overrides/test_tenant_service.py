@@ -153,7 +153,7 @@ def test_rules_cannot_be_changed_while_their_tenant_is_marked_for_deletion(cloud
     set_rules_and_move_globals_to_other_tenant(cloud)
     before = list_overrides(cloud)
     with closing(cloud.env.session.open_registry()) as registry:
-        registry.mark_deleted(CHANGE_INFO, "other", 10**18)
+        registry.mark_deleted(CHANGE_INFO, "other", 10**12)
         with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
             cloud.env.overrides.set("workers", 5, node=2)
         with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
