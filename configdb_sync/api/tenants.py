@@ -44,11 +44,7 @@ from configdb_sync.tenants.results import (
     build_tenant_environment,
     build_tenant_info,
 )
-from configdb_sync.tenants.rows import (
-    ChangeInfo,
-    build_change_info,
-    require_existing_tenant,
-)
+from configdb_sync.tenants.rows import ChangeInfo, build_change_info, require_existing_tenant
 from configdb_sync.tenants.tokens import derive_token
 
 _NO_LIMIT = 10**9

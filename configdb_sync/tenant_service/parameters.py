@@ -16,14 +16,7 @@ from msgspec import Meta
 
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.infrastructure.web.errors import http_error
-from configdb_sync.tenants.parameters import (
-    Limit,
-    NumberMarker,
-    PageQuery,
-    Query,
-    TenantId,
-    Text,
-)
+from configdb_sync.tenants.parameters import Limit, NumberMarker, PageQuery, Query, TenantId, Text
 
 ResourceMarker = Annotated[
     str,

@@ -18,12 +18,7 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES, OPTION_PATHS
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program
-from configdb_sync.fuel.nodes.option_definitions import (
-    OptionDescription,
-    OptionDescriptions,
-    OptionQuery,
-    RejectedLine,
-)
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionDescriptions, OptionQuery, RejectedLine
 from configdb_sync.fuel.nodes.option_facts import parse_texts
 from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS, is_hosted
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, OptionSource, OptionWrites, ServiceFile

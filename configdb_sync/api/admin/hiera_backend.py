@@ -11,11 +11,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.core.inventory.selection import Names, parse_selection
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.hiera_backend import (
-    BackendRemoval,
-    RemovalRequest,
-    build_removal_program,
-)
+from configdb_sync.fuel.nodes.hiera_backend import BackendRemoval, RemovalRequest, build_removal_program
 
 __all__ = ["BackendRemoval", "remove_hiera_backend"]
 

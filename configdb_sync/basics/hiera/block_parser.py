@@ -22,11 +22,7 @@ from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
 from configdb_sync.basics.common.jsonvalues import Json, dumps, dumps_canonical
 from configdb_sync.basics.common.yaml_input import Position
 from configdb_sync.basics.hiera.builder import Anchor, Value, parse_yaml
-from configdb_sync.basics.hiera.errors import (
-    UnreadableDocumentError,
-    build_document_error,
-    format_error_path,
-)
+from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error, format_error_path
 from configdb_sync.basics.hiera.events import DuplicateKey, ScalarCache, find_duplicate_keys
 from configdb_sync.basics.hiera.splitter import split_body
 from configdb_sync.basics.hiera.type_marks import KeyCollisionError, key_to_json, to_json

@@ -17,13 +17,7 @@ from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_pref
 from configdb_sync.core.overrides.hidden_results import find_hidden_results
 from configdb_sync.core.overrides.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import (
-    Blocks,
-    Rendering,
-    apply_rules,
-    get_block_value,
-    get_blocks,
-)
+from configdb_sync.core.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.pending import compute_key_state, compute_key_states
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeState, State

@@ -9,10 +9,7 @@ from typing import Annotated, NamedTuple
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import (
-    ABSENT,
-    JsonOrAbsent,
-)
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
@@ -20,9 +17,7 @@ from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Override, Scope, Timestamp
-from configdb_sync.core.overrides.service_options import (
-    format_option_texts,
-)
+from configdb_sync.core.overrides.service_options import format_option_texts
 
 
 class ChangedLeaf(NamedTuple):

@@ -9,9 +9,7 @@ from typing import Annotated, Literal, TypeAlias
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import (
-    ABSENT,
-)
+from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.core.inventory.keys import is_overlapping

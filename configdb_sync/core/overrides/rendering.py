@@ -39,8 +39,6 @@ from configdb_sync.errors import ConcurrentChangeError
 NEW_KEY_SOURCE = "override/node"
 """The data source that receives service options and new top-level keys."""
 
-"""Why a rule for a new key is blocked on a node whose Hiera reads none of the synced files."""
-
 Blocks: TypeAlias = dict[str, Json]
 """The values of one top-level key, by data source."""
 

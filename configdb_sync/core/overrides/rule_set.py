@@ -12,11 +12,7 @@ from typing import TypeVar
 import msgspec
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.jsonvalues import (
-    Document,
-    Json,
-    dumps,
-)
+from configdb_sync.basics.common.jsonvalues import Document, Json, dumps
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node

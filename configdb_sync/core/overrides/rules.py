@@ -10,12 +10,7 @@ from typing import Annotated, Literal, TypeAlias, get_args
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import (
-    ABSENT,
-    Json,
-    JsonOrAbsent,
-    hash_value,
-)
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, hash_value
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
@@ -23,9 +18,7 @@ from configdb_sync.core.inventory.keys import iter_leaves
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.node_data import RawOverride
-from configdb_sync.core.overrides.service_options import (
-    iter_option_parameters,
-)
+from configdb_sync.core.overrides.service_options import iter_option_parameters
 
 ScopeKind: TypeAlias = Literal["all", "role", "node"]
 """The kinds of scope, from the lowest precedence to the highest."""

@@ -20,11 +20,7 @@ from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
-from configdb_sync.fuel.nodes.option_facts import (
-    OptionFacts,
-    OptionInspection,
-    OptionQueries,
-)
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
 
 ResultT = TypeVar("ResultT", bound=ChangeResult)
 

@@ -32,11 +32,7 @@ from configdb_sync.core.overrides.effects import compute_state, find_hidden_list
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.failures import FailedValue
 from configdb_sync.core.overrides.hidden_results import find_hidden_results
-from configdb_sync.core.overrides.holds import (
-    FAILURE_HINT,
-    UNFINISHED_HINT,
-    describe_unstoppable,
-)
+from configdb_sync.core.overrides.holds import FAILURE_HINT, UNFINISHED_HINT, describe_unstoppable
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride

@@ -17,14 +17,7 @@ from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, BrokerConn
 from configdb_sync.fuel.mcollective.bus_settings import BusSettings
 from configdb_sync.fuel.mcollective.envelope import Envelope, ForgedMessageError, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import MarshalError, RpcValue
-from configdb_sync.fuel.mcollective.outcomes import (
-    UNREADABLE_REPLY_CODE,
-    ErrorReply,
-    NoReply,
-    Outcome,
-    Reply,
-    Rpc,
-)
+from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.mcollective.transport import BrokerLostError, Message
 
 _log = logging.getLogger(__name__)

@@ -21,9 +21,7 @@ from configdb_sync.errors import (
     UnavailableError,
 )
 from configdb_sync.fuel.nailgun import model
-from configdb_sync.fuel.nailgun.model import (
-    NailgunVersion,
-)
+from configdb_sync.fuel.nailgun.model import NailgunVersion
 from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme

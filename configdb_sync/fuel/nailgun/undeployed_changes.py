@@ -6,9 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from configdb_sync.fuel.nailgun import model, transactions
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.model import (
-    UndeployedChange,
-)
+from configdb_sync.fuel.nailgun.model import UndeployedChange
 from configdb_sync.fuel.nailgun.node_list import READY
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
 

@@ -20,13 +20,7 @@ from keystoneauth1.identity.base import BaseIdentityPlugin
 
 from configdb_sync.basics.common import tls_errors, urls
 from configdb_sync.basics.common.secret_patterns import is_secret_name
-from configdb_sync.errors import (
-    AccessError,
-    ConfigDBError,
-    SettingsError,
-    UnavailableError,
-    UnexpectedResponseError,
-)
+from configdb_sync.errors import AccessError, ConfigDBError, SettingsError, UnavailableError, UnexpectedResponseError
 from configdb_sync.infrastructure.http.adapters import TlsRedirectAdapter, UnsafeRedirectError
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone import clouds

@@ -24,13 +24,7 @@ from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.lease import process_exists, read_leases
-from configdb_sync.infrastructure.store.schema import (
-    OPEN_PROBLEMS,
-    RUN_NODES,
-    RUN_REPORTS,
-    RUNS,
-    get_next_number,
-)
+from configdb_sync.infrastructure.store.schema import OPEN_PROBLEMS, RUN_NODES, RUN_REPORTS, RUNS, get_next_number
 
 DONE = "done"
 FAILED = "failed"

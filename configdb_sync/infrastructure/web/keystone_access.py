@@ -13,12 +13,7 @@ from cachetools import TLRUCache
 from werkzeug.test import create_environ, run_wsgi_app
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.infrastructure.web.access import (
-    MAX_CACHE_ENTRIES,
-    Caller,
-    get_request_token,
-    hash_token,
-)
+from configdb_sync.infrastructure.web.access import MAX_CACHE_ENTRIES, Caller, get_request_token, hash_token
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ

@@ -10,13 +10,7 @@ from typing import Any
 from cachetools import LRUCache
 
 from configdb_sync.errors import AccessError, ConfigDBError, SettingsError
-from configdb_sync.infrastructure.web.access import (
-    MAX_CACHE_ENTRIES,
-    Access,
-    Caller,
-    get_basic_credentials,
-    hash_token,
-)
+from configdb_sync.infrastructure.web.access import MAX_CACHE_ENTRIES, Access, Caller, get_basic_credentials, hash_token
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ
 

@@ -40,12 +40,7 @@ from configdb_sync.errors import (
     UnsafeError,
 )
 from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
-from configdb_sync.operations.findings.model import (
-    JOURNAL_KINDS,
-    NO_EARLIER_VERSION,
-    Finding,
-    FindingKind,
-)
+from configdb_sync.operations.findings.model import JOURNAL_KINDS, NO_EARLIER_VERSION, Finding, FindingKind
 
 KeysByFile: TypeAlias = Mapping[tuple[str, str], Sequence[KeyPath]]
 """Keys by node ID and data source."""

@@ -16,12 +16,7 @@ from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
 from configdb_sync.core.sync.diff import LeafChange, diff_documents
 from configdb_sync.infrastructure.store import tenant_schema
 from configdb_sync.infrastructure.store.runs import Problem
-from configdb_sync.infrastructure.store.sync_states import (
-    NodeRow,
-    SyncMatrix,
-    read_matrix,
-    read_matrix_version,
-)
+from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix, read_matrix, read_matrix_version
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenants.queries import Page, build_page

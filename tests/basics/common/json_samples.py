@@ -6,9 +6,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from configdb_sync.basics.common.jsonvalues import (
-    loads,
-)
+from configdb_sync.basics.common.jsonvalues import loads
 
 SCALARS = st.one_of(
     st.none(),

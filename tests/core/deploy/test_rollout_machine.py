@@ -22,13 +22,7 @@ from unittest import mock
 
 import pytest
 from hypothesis import strategies as st
-from hypothesis.stateful import (
-    RuleBasedStateMachine,
-    initialize,
-    invariant,
-    precondition,
-    rule,
-)
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from configdb_sync.api import ConfigDBSyncError, ExitCode, Interruption, RolloutListener, RolloutReport, SettingsError
 from configdb_sync.api.wiring.override_access import open_view

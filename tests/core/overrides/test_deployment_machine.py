@@ -18,13 +18,7 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 from hypothesis import strategies as st
-from hypothesis.stateful import (
-    RuleBasedStateMachine,
-    initialize,
-    invariant,
-    precondition,
-    rule,
-)
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.store.records import mark_records_restored

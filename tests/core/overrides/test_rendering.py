@@ -16,16 +16,7 @@ from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.errors import ConflictError
-from tests.core.overrides.builders import (
-    CINDER,
-    CONTROLLER,
-    LATER,
-    NODE,
-    NODE_1,
-    build_data,
-    build_rule,
-    render_rules,
-)
+from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, build_data, build_rule, render_rules
 
 NOVA = {"port": 1, "hosts": ["a"]}
 DATA = build_data({"astute": {"nova": NOVA}})

@@ -9,13 +9,7 @@ import pytest
 from configdb_sync.basics.hiera.marker import read_marker
 from configdb_sync.core.overrides.rule_set import DamagedRulesError
 from configdb_sync.core.sync.options import ChangeHandling
-from configdb_sync.errors import (
-    AccessError,
-    BusyError,
-    FileChangedError,
-    RequestRejectedError,
-    UnexpectedResponseError,
-)
+from configdb_sync.errors import AccessError, BusyError, FileChangedError, RequestRejectedError, UnexpectedResponseError
 from configdb_sync.infrastructure.http.transport import HttpRequest
 from configdb_sync.infrastructure.store.lease import LEASE_SECONDS
 from tests.core.overrides.builders import build_rule

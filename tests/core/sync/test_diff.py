@@ -11,11 +11,7 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.value_format import MAX_VALUE_LENGTH
-from configdb_sync.core.sync.diff import (
-    add_provenance,
-    diff_documents,
-    diff_new_document,
-)
+from configdb_sync.core.sync.diff import add_provenance, diff_documents, diff_new_document
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from tests.core.overrides.builders import NODE_1, build_data, build_rule, render_rules
 

@@ -20,12 +20,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from configdb_sync.basics.common.jsonvalues import (
-    ABSENT,
-    find_changed_paths,
-    hash_document,
-    is_json_equal,
-)
+from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, hash_document, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import KeyPath

@@ -18,10 +18,7 @@ from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.rules import Scope
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
-from tests.core.sync.helpers import (
-    run_config,
-    set_override,
-)
+from tests.core.sync.helpers import run_config, set_override
 from tests.core.sync.master import Master
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 from tests.support.trees import create_node_tree, create_node_trees

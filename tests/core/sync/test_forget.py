@@ -16,10 +16,7 @@ from configdb_sync.basics.common.jsonvalues import dumps
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.cleanup.removed_nodes import RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
-from tests.core.sync.helpers import (
-    remove_override,
-    set_override,
-)
+from tests.core.sync.helpers import remove_override, set_override
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun
 from tests.support.trees import create_node_tree, create_node_trees

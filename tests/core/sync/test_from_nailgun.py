@@ -12,13 +12,7 @@ import yaml
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import ConnectionLostError
-from tests.core.sync.helpers import (
-    delete_local_records,
-    get_effective,
-    get_values,
-    remove_override,
-    set_override,
-)
+from tests.core.sync.helpers import delete_local_records, get_effective, get_values, remove_override, set_override
 from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.nailgun import Nailgun, load_nailgun, serve_with_login
 

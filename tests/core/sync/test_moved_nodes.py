@@ -12,12 +12,7 @@ import yaml
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.editing import drop_comments
-from tests.core.sync.helpers import (
-    delete_local_records,
-    get_values,
-    run_config,
-    set_override,
-)
+from tests.core.sync.helpers import delete_local_records, get_values, run_config, set_override
 from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.processes import fork, wait_for_child
 from tests.support.trees import create_node_trees

@@ -11,12 +11,7 @@ import pytest
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import format_key
-from tests.core.sync.helpers import (
-    get_effective,
-    get_values,
-    remove_override,
-    set_override,
-)
+from tests.core.sync.helpers import get_effective, get_values, remove_override, set_override
 from tests.support import fixtures
 from tests.support.command_line import CommandLine, snapshot, snapshot_contents
 

@@ -12,10 +12,7 @@ from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.infrastructure.http.transport import HttpRequest
-from tests.core.sync.helpers import (
-    remove_override,
-    set_override,
-)
+from tests.core.sync.helpers import remove_override, set_override
 from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.trees import create_node_tree
 

@@ -15,11 +15,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import BusyError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.infrastructure.store.lease import Lease
-from tests.core.sync.helpers import (
-    get_values,
-    set_override,
-    without_retry_delays,
-)
+from tests.core.sync.helpers import get_values, set_override, without_retry_delays
 from tests.support.addresses import resolve_address
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, Result, snapshot_contents

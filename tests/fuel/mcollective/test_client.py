@@ -19,13 +19,7 @@ from configdb_sync.errors import BusError
 from configdb_sync.fuel.mcollective.broker import LoginRefusedError
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.mcollective.marshal import MarshalError, dumps
-from configdb_sync.fuel.mcollective.outcomes import (
-    UNREADABLE_REPLY_CODE,
-    ErrorReply,
-    NoReply,
-    Outcome,
-    Reply,
-)
+from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.fuel.mcollective.transport import BrokerLostError
 from tests.fuel.mcollective import fake as fakes
 from tests.fuel.mcollective.fake import TIMEOUT_SECONDS, FakeBroker, Peer, ReceivedFrame, reply_to_all, run_broker

@@ -26,10 +26,7 @@ from configdb_sync.core.overrides.tracking.fuel_history import (
     find_wiped_nodes,
 )
 from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation
-from configdb_sync.core.overrides.tracking.states import (
-    KeyCheck,
-    TrackedNode,
-)
+from configdb_sync.core.overrides.tracking.states import KeyCheck, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError

@@ -35,11 +35,7 @@ from configdb_sync.core.overrides.tracking.states import (
     OriginalLines,
     list_untouched_options,
 )
-from configdb_sync.core.overrides.tracking.task_effects import (
-    AGENT_TASKS,
-    OPTIONS_TASK,
-    is_watched_by_agent_tasks,
-)
+from configdb_sync.core.overrides.tracking.task_effects import AGENT_TASKS, OPTIONS_TASK, is_watched_by_agent_tasks
 
 NOTED_TASKS = (OPTIONS_TASK, *AGENT_TASKS)
 """The tasks whose runs are always recorded in ``NodeHistory.task_ids``.

@@ -19,9 +19,7 @@ from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, iter_leaves
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
-from configdb_sync.core.sync.attribute.overridden_leaves import (
-    replace_leaves,
-)
+from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.read.configdb_environment import LevelDocuments
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
