@@ -236,7 +236,8 @@ class DocumentedCommand(click.Command):
         extra_arguments = super().parse_args(ctx, args)
         if extra_arguments and not ctx.resilient_parsing:
             count = format_count(len(extra_arguments), "unexpected extra argument")
-            ctx.fail(f"Got {count}. For example: `{self.example.splitlines()[0]}`.")
+            first_example, _, _ = self.example.partition("\n")
+            ctx.fail(f"Got {count}. For example: `{first_example}`.")
         return extra_arguments
 
     def invoke(self, ctx: click.Context) -> Any:

@@ -621,7 +621,7 @@ def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
         assert master.command_line("sync", "--env", 1, "--from", cloud).code == ExitCode.OK
         set_password = ("override", "set", "--from-file", "rabbit.password=-", "--all", "--env", 1)
         assert master.command_line(*set_password, stdin="a{{ 7 * 7 }}").code == ExitCode.OK
-    monkeypatch.setattr("configdb_sync.operations.services.presets.is_loopback", lambda _: False)
+    monkeypatch.setattr("configdb_sync.operations.services.presets.is_loopback_host", lambda _: False)
     services = f"services: {{tenants: {{admin: '{admin_address}', public: '127.0.0.1:0'}}}}\n"
     master.settings_file.write_text(master.settings_file.read_text() + services)
     user = f"tool-{uuid.uuid4().hex}"

@@ -224,7 +224,7 @@ FAILURE_CASES = {
     "Keystone's certificate expired": FailureCase(
         lambda servers: servers.build_environ(servers.expired_keystone, OS_CACERT=str(servers.authority.certificate)),
         ExitCode.CONFIGDB,
-        r"Keystone .*certificate has expired.*new certificate",
+        r"Keystone .*certificate has expired.*check the port and the server's certificate",
     ),
     "Keystone has no TLS": FailureCase(
         lambda servers: servers.build_environ(OS_AUTH_URL=servers.keystone.url.replace("http:", "https:")),
@@ -240,7 +240,7 @@ FAILURE_CASES = {
         environ_for_region_with_ca("expired"), ExitCode.CONFIGDB, r"https://\S+: .*certificate has expired"
     ),
     "ConfigDB's certificate is for another host": FailureCase(
-        environ_for_region_with_ca("misnamed"), ExitCode.CONFIGDB, r"mismatch.*host name"
+        environ_for_region_with_ca("misnamed"), ExitCode.CONFIGDB, r"mismatch, certificate is not valid for '127.0.0.1'"
     ),
     "missing CA file": FailureCase(
         environ_for_region("private", OS_CACERT="/nowhere/ca.pem"),

@@ -18,6 +18,6 @@ def test_editor_of_a_dry_run_cannot_write(cloud: Cloud) -> None:
         assert editor.change(ChangeRequest("set", lambda _: [build_rule("workers", 9)])).value_changes
         assert not editor.read_rules().rules
         with pytest.raises(RuntimeError):
-            editor.render_nodes(editor.read_nodes(editor.inventory.nodes), editor.read_rules())
+            editor.render_nodes(editor.read_nodes(editor.inventory.nodes), editor.read_rules(), None)
         with pytest.raises(RuntimeError):
             editor.check_writable("astute")
