@@ -40,17 +40,19 @@ class FileAction(Enum):
 
 @dataclass(frozen=True)
 class Digests:
-    """The digests of a document before and after a change.
+    """The digests of a document before and after a change. All of them go into the plan's digest.
 
     Attributes:
         file: The SHA-256 of the file, or None if it does not exist.
         stored: The digest of the values in ConfigDB before the upload.
+        effective_before: The digest of the effective data in ConfigDB before the change.
         values: The digest of the values to upload.
         target: The digest of the effective data after the change.
     """
 
     file: str | None
     stored: str
+    effective_before: str
     values: str
     target: str
 

@@ -24,7 +24,7 @@ HARMLESS_TOKEN_TYPES = {
     *("heading_open", "heading_close", "paragraph_open", "paragraph_close", "inline", "text", "code_inline"),
     *("bullet_list_open", "bullet_list_close", "list_item_open", "list_item_close", "softbreak"),
 }
-DIGESTS = Digests(file="f", stored="s", values="v", target="t")
+DIGESTS = Digests(file="f", stored="s", effective_before="e", values="v", target="t")
 hostile_text = st.one_of(
     st.text(max_size=40),
     st.text("`<>|*_[]()!#\\ \n&@-", max_size=20),

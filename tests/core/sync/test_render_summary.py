@@ -8,7 +8,7 @@ from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.formats import render_result
 
-DIGESTS = Digests("f", "s", "v", "t")
+DIGESTS = Digests("f", "s", "e", "v", "t")
 DEBUG = LeafChange(("debug",), "false", "true")
 
 
@@ -90,7 +90,7 @@ def test_markdown_counts_the_nodes_that_it_omits() -> None:
 
 
 def test_summary_shows_an_override_that_changes_no_file() -> None:
-    digests = Digests("f", "v", "v", "t")
+    digests = Digests("f", "v", "e", "v", "t")
     change = DocumentChange("astute", "astute.yaml", False, (), FileAction.NONE, (), digests, updates_overrides=True)
     text = render_plan(build_node_plan("1", change), brief=True)
     assert "astute: update the overrides in ConfigDB (node 1)" in text

@@ -19,6 +19,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH, format_component_name
 from configdb_sync.core.sync.decide.unsafe_changes import find_excessive_loss
 from configdb_sync.core.sync.limits import CircuitBreaker
+from configdb_sync.core.sync.plan import Digests, DocumentChange, FileAction
 from configdb_sync.core.sync.report.outcome import get_run_exit_code
 from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.infrastructure.store.lease import acquire_file_lock
@@ -56,6 +57,13 @@ def test_unsafe_digest_identifies_the_set_of_changes() -> None:
     second = UnsafeChange("2", "astute", "astute.yaml", removed_keys=("a",), total_keys=1, before="x", after="y")
     assert hash_unsafe_changes([first, second]) == hash_unsafe_changes([second, first])
     assert len({hash_unsafe_changes([first]), hash_unsafe_changes([second]), hash_unsafe_changes([first, second])}) == 3
+
+
+def test_plan_digest_covers_the_file_and_the_stored_data_before_and_after_a_change():
+    digests = Digests(file="f", stored="s", effective_before="e", values="v", target="t")
+    change = DocumentChange("globals", "globals.yaml", False, (), FileAction.REPLACE, (), digests)
+    # Another order would reject the plans that were reviewed before an upgrade.
+    assert change.signature == ("globals", "globals.yaml", "replace", "f", "s", "e", "v", "t")
 
 
 class FakeClock:

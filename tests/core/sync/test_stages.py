@@ -198,7 +198,7 @@ def test_command_is_never_cut() -> None:
 
 
 GLOBALS_ERROR = errors.DocumentError("broken", data_source="globals", file="globals.yaml")
-GLOBALS_WRITE = DocumentChange("globals", "globals.yaml", False, (), FileAction.REPLACE, (), Digests(*"abcd"))
+GLOBALS_WRITE = DocumentChange("globals", "globals.yaml", False, (), FileAction.REPLACE, (), Digests(*"abcde"))
 
 
 @pytest.mark.parametrize(

@@ -52,7 +52,7 @@ def build_change(
     is_first_upload: bool = False,
 ) -> DocumentChange:
     """Return a change of the data source ``data_source`` that uploads and writes these keys."""
-    digests = Digests(None, "a", "b", "b")
+    digests = Digests(None, "a", "a", "b", "b")
     return DocumentChange(
         data_source,
         f"{data_source}.yaml",

@@ -120,6 +120,7 @@ def _build_document_change(remote: RemoteNode, decision: Decision, *, updates_ov
     digests = Digests(
         file=source.file_digest,
         stored=remote.get_values_digest(source.data_source),
+        effective_before=remote.get_effective_digest(source.data_source),
         values=decision.node_values.digest,
         target=decision.effective_digest,
     )
