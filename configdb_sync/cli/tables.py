@@ -23,6 +23,8 @@ from configdb_sync.errors import SettingsError
 
 _COLUMN_GAP = "  "
 _MIN_COLUMN_WIDTH = 8
+_MAX_UNFOLDED_WIDTH = 16
+"""A column of this width is never folded. It holds a time, or a scope such as ``role controller``."""
 _CSV_ESCAPED_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "'")
 """Characters that start a spreadsheet formula, and the apostrophe that escapes them."""
 
@@ -44,11 +46,14 @@ class Table:
     """Shorter headings for the default table, by column."""
     omit_if_empty: Collection[str] = ()
     """The default columns that are omitted if they are empty in every row."""
+    last_columns: Collection[str] = ()
+    """The columns that follow all others in CSV, whatever their position in ``row_type``."""
 
     @property
     def columns(self) -> tuple[str, ...]:
         """The names of all columns."""
-        return tuple(dict.fromkeys(_list_columns(msgspec.inspect.type_info(self.row_type))))
+        columns = dict.fromkeys(_list_columns(msgspec.inspect.type_info(self.row_type)))
+        return tuple(sorted(columns, key=lambda column: column in self.last_columns))
 
     def format(self, rows: Iterable[Any]) -> list[str]:
         """Return the lines of the default table, fitted to the terminal if there is one."""
@@ -172,21 +177,28 @@ def format_table(
 def _fit_table(
     rows: Sequence[Sequence[str]], widths: Sequence[int], is_truncatable: Sequence[bool], terminal_width: int
 ) -> list[str]:
-    """Return the lines of a table that is too wide for the terminal. The widest columns are narrowed first.
+    """Return the lines of a table that is too wide for the terminal.
 
-    IDs stay on one line, so that they can be copied. If that leaves no room for the other columns, the longest IDs are
-    folded.
+    Text is shortened first, so that IDs stay on one line and can be copied. If that is not enough, the longest IDs are
+    folded. If even that is not enough, they stay whole, and the terminal wraps the lines.
     """
     # Deferred: most tables fit.
     from rich import console, table, text
 
-    min_widths = [min(width, _MIN_COLUMN_WIDTH) for width in widths]
-    for index in sorted(range(len(widths)), key=widths.__getitem__):
+    min_widths = [min(width, max(len(name), _MIN_COLUMN_WIDTH)) for name, width in zip(rows[0], widths, strict=True)]
+    id_indexes = [index for index in sorted(range(len(widths)), key=widths.__getitem__) if not is_truncatable[index]]
+    for index in id_indexes:
         spare_width = terminal_width - _add_up_widths(min_widths)
-        if not is_truncatable[index] and widths[index] <= min_widths[index] + spare_width:
+        if spare_width < 0 or widths[index] <= max(_MAX_UNFOLDED_WIDTH, min_widths[index] + spare_width):
             min_widths[index] = widths[index]
-    # Rich narrows only the columns that may wrap.
-    columns = [table.Column(no_wrap=minimum == width) for minimum, width in zip(min_widths, widths, strict=True)]
+    is_folding = any(min_widths[index] < widths[index] for index in id_indexes)
+    # Rich narrows the widest of the columns that may wrap.
+    columns = [
+        table.Column(no_wrap=True, max_width=minimum)
+        if minimum == width or (is_text and is_folding)
+        else table.Column()
+        for minimum, width, is_text in zip(min_widths, widths, is_truncatable, strict=True)
+    ]
     grid = table.Table.grid(*columns, padding=(0, len(_COLUMN_GAP), 0, 0))
     for cells in rows:
         # Rich would interpret markup and emoji codes in a plain string.

@@ -86,6 +86,7 @@ _FINDINGS = Table(
     ("environment", "kind", "node", "data_source", "text"),
     truncate=("text",),
     headings={"environment": "env", "data_source": "source"},
+    last_columns=("cause", "needs_manual_fix", "file", "error_kind"),
 )
 
 

@@ -66,13 +66,13 @@ def test_only_truncatable_columns_are_shortened() -> None:
     assert len(line) == 80
 
 
-@pytest.mark.parametrize("columns", [1, 37, 40, 60, 80])
+@pytest.mark.parametrize("columns", [37, 40, 60, 80])
 @pytest.mark.parametrize("key_length", [30, 50, 200])
 def test_long_id_folds_under_its_heading_and_loses_nothing(monkeypatch, columns, key_length):
     monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: columns)
     row = ["S" * 7, "K" * key_length, "N" * 8, "V" * 40]
     lines = format_table(["s", "k", "n", "v"], [row], truncate=["n", "v"])
-    assert max(map(len, lines)) <= max(columns, 37)
+    assert max(map(len, lines)) <= columns
     for letter in "SKNV":
         assert {line.index(letter) for line in lines if letter in line} == {lines[0].index(letter.lower())}
     assert ("".join(lines).count("S"), "".join(lines).count("K")) == (7, key_length)
@@ -85,6 +85,19 @@ def test_only_the_longest_id_folds():
     )
     assert "role compute  2030-01-02 03:04" in first_line
     assert set("".join(rest)) == {"k"}
+
+
+@pytest.mark.parametrize("columns", range(20, 140, 7))
+def test_folding_is_the_last_resort_and_spares_headings_and_short_ids(monkeypatch, columns):
+    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: columns)
+    headings = ["key", "value", "for", "not deployed", "expires", "reason"]
+    row = ["K" * 40, "V" * 30, "role controller", "6", "2030-01-02 03:04", "R" * 30]
+    heading_line, first_line, *rest = format_table(headings, [row], truncate=["value", "reason"])
+    assert all(heading in heading_line for heading in headings)
+    assert ("role controller" in first_line, "2030-01-02 03:04" in first_line) == (True, True)
+    assert "".join([first_line, *rest]).count("K") == 40
+    if rest:
+        assert (set("".join(rest)), first_line.count("V"), len(first_line)) == ({"K"}, 7, columns)
 
 
 def test_piped_row_stays_on_one_line(monkeypatch):
