@@ -50,9 +50,9 @@ def check_service_url(url: str) -> None:
     """Raise ``SettingsError`` if the service is unreachable, or if a proxy modifies its requests or responses."""
     url_parts = split_base_url(url)
     if url_parts is None or url_parts.path.strip("/"):
-        raise SettingsError(
-            f"{redact_url(url)!r} is not the URL of a service", hint="use the form http(s)://HOST[:PORT]"
-        )
+        # The URL is not quoted. It may have a password, and would look valid without it.
+        hint = "use the form http(s)://HOST[:PORT], without credentials, a path or a query"
+        raise SettingsError("that is not the URL of a service", hint=hint)
     tls = url_parts.scheme == "https"
     try:
         problem = find_proxy_problem(get_host(url), url_parts.port or (443 if tls else 80), tls=tls)

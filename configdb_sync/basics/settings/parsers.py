@@ -106,7 +106,7 @@ def parse_url(value: Any) -> str:
     if "@" in url:
         raise ValueError(f"{_URL_HINT}, without credentials, which have separate settings")
     if split_base_url(url) is None or not url.isascii() or set(url) & set(' "<>\\^`{|}'):
-        raise ValueError(f"{_URL_HINT}, without a query or fragment")
+        raise ValueError(f"{_URL_HINT}, without a query or fragment" if set(url) & set("?#") else _URL_HINT)
     return url.rstrip("/")
 
 
