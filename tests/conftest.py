@@ -31,11 +31,8 @@ pytest_plugins = (
     "tests.tenants.fixtures",
 )
 
-WORKERS_PER_CORE = {"default": 1.5, "integration": 2}
-"""More than one worker per core, because tests spend part of their time waiting for processes and timeouts.
-
-The integration tests wait the most. With fewer workers, all of them often wait for a peer at the same time.
-"""
+WORKERS_PER_CORE = 1.5
+"""More than one worker per core, because tests spend part of their time waiting for processes and timeouts."""
 
 WORKER_GROUPS = {
     "plugin": ("tests/fuel/plugin/",),
@@ -88,9 +85,9 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Scheduler:
 
 
 @pytest.hookimpl(wrapper=True, optionalhook=True)
-def pytest_xdist_auto_num_workers(config: pytest.Config) -> Generator[None, int, int]:
+def pytest_xdist_auto_num_workers() -> Generator[None, int, int]:
     cores = yield
-    return math.ceil(cores * WORKERS_PER_CORE[config.getoption("--suite") or "default"])
+    return math.ceil(cores * WORKERS_PER_CORE)
 
 
 @pytest.fixture(autouse=True)
