@@ -21,7 +21,7 @@ import requests
 from benchmarks.load import COUNTER, Workload, measure_rates
 from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.servers import Server, run_configdb, run_tuning_box
-from tests.peers import postgresql, tuning_box
+from tests.peers import postgresql
 
 NODE_COUNT = 10
 LARGE_NODE_COUNT = 1000
@@ -118,7 +118,7 @@ def compare_rates(
 
 def measure(full: bool) -> Iterator[Measurement]:
     """Yield the rates of PUT and GET, and how the latter depends on the number of stored nodes."""
-    require(postgresql.get_skip_reason() or tuning_box.get_skip_reason())
+    require(postgresql.get_skip_reason())
     rounds = 12 if full else 4
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))

@@ -22,14 +22,14 @@ from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.processes import CLI, measure_command, time_call
 from benchmarks.servers import Server, run_configdb, run_tuning_box
 from benchmarks.trees import ENVIRONMENT_ID, write_environment
-from tests.peers import postgresql, tuning_box
+from tests.peers import postgresql
 
 CONNECTIONS = "4"
 
 
 def measure(full: bool) -> Iterator[Measurement]:
     """Run each scenario on newly generated nodes."""
-    require(postgresql.get_skip_reason() or tuning_box.get_skip_reason())
+    require(postgresql.get_skip_reason())
     node_count_by_scenario = {
         _measure_first_sync: 50,
         _measure_idle_sync: 50,

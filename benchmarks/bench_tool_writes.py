@@ -21,7 +21,7 @@ from benchmarks.measurement import Measurement, main, require
 from benchmarks.processes import CLI, measure_command
 from benchmarks.servers import run_configdb, run_tuning_box
 from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
-from tests.peers import postgresql, tuning_box
+from tests.peers import postgresql
 
 BODY = json.dumps({"deployment_mode": COUNTER}).encode()
 HIERA_CONFIG = Path(__file__).parents[1] / "examples/small-cloud/node-2/etc/hiera.yaml"
@@ -31,7 +31,7 @@ MINIMUMS = {"SQLite": 0.05, "PostgreSQL": 0.03}
 
 def measure(full: bool) -> Iterator[Measurement]:
     """Yield the ratios of the request rates, with 10 nodes in a quick run."""
-    require(postgresql.get_skip_reason() or tuning_box.get_skip_reason())
+    require(postgresql.get_skip_reason())
     node_count, rounds = (200, 9) if full else (10, 2)
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))

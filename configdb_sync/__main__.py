@@ -8,7 +8,7 @@ from configdb_sync.cli.main import main
 _GC_THRESHOLD = 20_000
 """The number of allocations between garbage collections.
 
-With Python's default of 700, importing a command triggers about a hundred collections.
+With Python's default of 2,000, importing a command triggers dozens of collections.
 """
 
 

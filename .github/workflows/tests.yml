@@ -17,27 +17,23 @@ concurrency:
 
 jobs:
   test:
-    name: ${{ matrix.command }} on Python ${{ matrix.python }}
+    name: ${{ matrix.command }} on Debian ${{ matrix.debian }}
     runs-on: ubuntu-latest
     strategy:
       fail-fast: false
       matrix:
-        # The oldest and the newest supported version.
-        python: ["3.11", "3.13"]
+        debian: [12, 13]
         command: [script/test, script/test --integration]
-        include:
-          - {python: "3.11", debian: bookworm}
-          - {python: "3.13", debian: trixie}
     # The programs that the tests run against are pinned by Debian's release, so the runner's own Ubuntu will not do.
     container:
-      image: python:${{ matrix.python }}-slim-${{ matrix.debian }}
+      image: debian:${{ matrix.debian }}-slim
       # The tests create namespaces and mount file systems, and something must reap the daemons that they kill.
       options: --privileged --init --shm-size 1g
     steps:
       - name: Install git, so that the checkout is a repository
         run: |
           apt-get update -q
-          apt-get install -q -y --no-install-recommends git
+          apt-get install -q -y --no-install-recommends ca-certificates git
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:

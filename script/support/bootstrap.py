@@ -1,6 +1,9 @@
 """Create ``.venv`` from the lock files. Uses only the standard library, since nothing else is installed yet.
 
 Usage: ``bootstrap.py [dev]``. If the stamp files in ``.venv`` show that it is up to date, nothing is installed.
+
+Debian 12 and 13 have no package for the Python in ``.python-version``. If this script runs on an older Python, it
+creates ``.venv`` with the plugin's Python from conda-forge.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ import errno
 import fcntl
 import hashlib
 import os
-import re
+import platform
 import shlex
 import shutil
 import subprocess
@@ -27,13 +30,14 @@ VENV = ROOT / ".venv"
 # The old environment stays usable until the new one is complete.
 NEW_VENV = CACHE / "venv.new"
 OLD_VENV = CACHE / "venv.old"
+DOWNLOADED_PYTHON = CACHE / "python"
+SUPPORT = ROOT / "script/support"
 # The development lock file includes all runtime packages, with the same versions.
 LOCKS = {"run": "requirements.txt", "dev": "requirements-dev.txt"}
 CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 """Debian's pip cannot start without this CA bundle."""
 # These settings would make pip install outside the virtual environment.
 IGNORED_PIP_VARIABLES = ("PIP_USER", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT", "PIP_REQUIRE_VIRTUALENV", "PIP_PYTHON")
-PIP_LOCK_ENTRY = re.compile(r"^pip==(?:.*\\\n)*.*\n", re.MULTILINE)
 
 
 class BootstrapError(Exception):
@@ -58,6 +62,14 @@ def get_base_python() -> str:
     return str(getattr(sys, "_base_executable", None) or sys.executable)
 
 
+def read_required_version() -> str:
+    return (ROOT / ".python-version").read_text(encoding="utf-8").strip()
+
+
+def is_python_too_old() -> bool:
+    return sys.version_info < tuple(map(int, read_required_version().split(".")))
+
+
 def hash_inputs(*inputs: str | Path) -> str:
     hasher = hashlib.sha256()
     for text_or_path in inputs:
@@ -69,8 +81,9 @@ def hash_inputs(*inputs: str | Path) -> str:
 def compute_stamps(venv_kind: str) -> dict[str, str]:
     """Return the digests of an environment's inputs: interpreter and path, lock files, and ``pyproject.toml``."""
     kinds = ("run",) if venv_kind == "run" else ("run", "dev")
+    python = (SUPPORT / "cpython.json",) if is_python_too_old() else (os.path.realpath(get_base_python()), sys.version)
     return {
-        "base": hash_inputs(os.path.realpath(get_base_python()), sys.version, str(ROOT)),
+        "base": hash_inputs(*python, str(ROOT)),
         **{name: hash_inputs(ROOT / LOCKS[name]) for name in kinds},
         "project": hash_inputs(ROOT / "pyproject.toml"),
     }
@@ -173,25 +186,33 @@ def run_pip_install(directory: Path, *arguments: str | Path) -> bool:
     return try_command([*ensure_pip(get_base_python(), directory), "install", "-qq", "--no-deps", *arguments])
 
 
-def install_locked_packages(directory: Path, venv_kind: str) -> None:
+def install_locked_packages(directory: Path, lock_file: Path, *options: str) -> None:
     """Install the packages of a lock file into a virtual environment. Raises ``BootstrapError``."""
-    log(f"installing the packages in {LOCKS[venv_kind]}")
-    # Compiling every module would double the time, and the tests import only a fraction of them.
-    options = ["--require-hashes", *(["--no-compile"] if venv_kind == "dev" else [])]
-    lock_files = [ROOT / LOCKS[venv_kind]]
-    # Install the pinned pip first, because it reads the package index twice as fast as Python 3.11's bundled pip.
-    if pip_entry := PIP_LOCK_ENTRY.search(lock_files[0].read_text(encoding="utf-8")):
-        lock_files.insert(0, CACHE / "requirements-pip.txt")
-        lock_files[0].write_text(pip_entry[0], encoding="utf-8")
-    for lock_file in lock_files:
-        if not run_pip_install(directory, *options, "--requirement", lock_file):
-            raise BootstrapError("pip could not install the packages; check the network and pip's index settings")
+    if not run_pip_install(directory, "--require-hashes", *options, "--requirement", lock_file):
+        raise BootstrapError("pip could not install the packages; check the network and pip's index settings")
+
+
+def download_python() -> str:
+    """Install the plugin's Python below ``.cache``, and return its path. Raises ``BootstrapError``."""
+    version = read_required_version()
+    advice = f"install Python {version}, and set PYTHON=/path/to/python{version}"
+    if (platform.system(), platform.machine()) != ("Linux", "x86_64"):
+        raise BootstrapError(f"Python {platform.python_version()} is too old; {advice}")
+    log(f"Python {platform.python_version()} is too old; downloading Python {version} from conda-forge")
+    # The download needs pip, which Debian's Python lacks.
+    create_venv(get_base_python(), NEW_VENV)
+    install_locked_packages(NEW_VENV, SUPPORT / "pip.txt", "--no-compile")
+    if not try_command([get_python(NEW_VENV), SUPPORT / "cpython.py", CACHE, DOWNLOADED_PYTHON]):
+        raise BootstrapError(f"cannot download Python {version}; try again, or {advice}")
+    return str(DOWNLOADED_PYTHON / "bin/python3")
 
 
 def install_packages(directory: Path, venv_kind: str, *, with_dependencies: bool) -> None:
     """Install the project, and optionally its dependencies. Raises ``BootstrapError``."""
     if with_dependencies:
-        install_locked_packages(directory, venv_kind)
+        log(f"installing the packages in {LOCKS[venv_kind]}")
+        # Compiling every module would double the time, and the tests import only a fraction of them.
+        install_locked_packages(directory, ROOT / LOCKS[venv_kind], *(["--no-compile"] if venv_kind == "dev" else []))
     if not run_pip_install(directory, "--no-build-isolation", "--no-index", "--editable", ROOT):
         raise BootstrapError("pip could not install the project itself")
 
@@ -222,7 +243,9 @@ def bootstrap(venv_kind: str) -> None:
         install_packages(VENV, venv_kind, with_dependencies=not is_stamp_current(venv_kind, digests[venv_kind]))
         write_stamps(VENV, digests)
         return
-    log(f"creating .venv with {base_python} (Python {sys.version.split()[0]})")
+    if is_python_too_old():
+        base_python = download_python()
+    log(f"creating .venv with {base_python}")
     create_venv(base_python, NEW_VENV)
     install_packages(NEW_VENV, venv_kind, with_dependencies=True)
     write_stamps(NEW_VENV, digests)

@@ -1,6 +1,6 @@
 """Install pinned conda-forge packages into a directory, without conda.
 
-A lock file is a JSON object. Its ``specs`` field is written by hand, for example ``["python 3.13.*"]``. Run
+A lock file is a JSON object. Its ``specs`` field is written by hand, for example ``["python 3.15.*"]``. Run
 ``conda_packages.py LOCK_FILE...`` to resolve the specs for x86_64 and glibc 2.17 and fill in the ``packages`` field.
 Installation uses only these pinned packages, and does not read the channel's index.
 

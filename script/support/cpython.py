@@ -1,6 +1,8 @@
 """Builds the plugin's ``runtime/`` from the conda-forge packages that ``cpython.json`` pins.
 
 The lock file also pins binutils, so that the result does not depend on the build machine's ``strip``.
+
+``cpython.py CACHE DIRECTORY`` installs the whole Python into a directory, for ``script/bootstrap``.
 """
 
 from __future__ import annotations
@@ -8,6 +10,7 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -33,13 +36,13 @@ class RuntimeBuildError(Exception):
 
 
 def read_version() -> str:
-    """Return the pinned version of CPython, such as ``3.13.1``."""
+    """Return the pinned version of CPython, such as ``3.15.1``."""
     packages = json.loads(LOCK_FILE.read_text(encoding="utf-8"))["packages"]
     return str(next(package["version"] for package in packages if package["name"] == "python"))
 
 
 def read_minor_version() -> str:
-    """Return the pinned version without its patch level, such as ``3.13``."""
+    """Return the pinned version without its patch level, such as ``3.15``."""
     return read_version().rpartition(".")[0]
 
 
@@ -76,3 +79,14 @@ def _run_or_raise(program: Path, *arguments: str | Path) -> None:
     except subprocess.CalledProcessError as error:
         reason = (error.stderr.strip() or f"exit code {error.returncode}").splitlines()[-1]
         raise RuntimeBuildError(f"{program} failed: {reason}") from None
+
+
+def main(cache: str, directory: str) -> None:
+    try:
+        conda_packages.install(LOCK_FILE, Path(directory), Path(cache), prefix=PREFIX)
+    except conda_packages.CondaError as error:
+        sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -28,7 +28,7 @@ def drop_createrepo_requirement() -> None:
 
 def patch_builtins() -> None:
     """Provide the Python 2 builtins and the old library behavior that the builder expects."""
-    # Importing setuptools provides distutils on Python 3.12 and later.
+    # Importing setuptools provides distutils.
     import setuptools  # noqa: F401
     import yaml
 

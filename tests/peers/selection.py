@@ -29,8 +29,6 @@ from typing import Any
 import pytest
 from peers import PEERS
 
-from tests.peers import tuning_box
-
 PARAMETER_PEERS = frozenset({"postgresql", "tuning-box", "nginx", "haproxy", "node-ruby"})
 PREREQUISITES = frozenset({"root", "real-data"})
 """What a test may need that cannot be installed."""
@@ -162,8 +160,6 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if "root" in get_declared_needs(item) and os.geteuid() != 0:
         pytest.skip("needs root")
     for peer in sorted(get_declared_peers(item)):
-        if peer == "tuning-box" and (reason := tuning_box.get_skip_reason()):
-            pytest.skip(reason)
         for program in PEERS[peer]:
             if not program.is_installed():
                 pytest.skip(f"{program.name} is not installed here")

@@ -20,12 +20,6 @@ from pathlib import Path
 START_TIMEOUT_SECONDS = 60.0
 
 
-def get_skip_reason() -> str | None:
-    """Return the reason why tuning-box cannot run on this machine, or None if it can."""
-    is_python_too_new = sys.version_info >= (3, 13)
-    return "tuning-box 0.1.0 and its libraries don't run on Python 3.13" if is_python_too_new else None
-
-
 def install() -> Path:
     """Create the virtual environment if necessary, and return its Python."""
 

@@ -8,12 +8,17 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import conda_packages
+
 from tests.peers.selection import check_declared
 
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache"
 LOCK_DIRECTORY = Path(__file__).with_name("requirements")
-"""Has the requirements of each package from PyPI in ``NAME.in``, from which ``script/lock`` writes ``NAME.txt``."""
+"""Has the requirements of each package from PyPI in ``NAME.in``, from which ``script/lock`` writes ``NAME.txt``.
+
+A peer that cannot run on our Python also has ``NAME.json``, which pins another Python from conda-forge.
+"""
 TIMEOUT_SECONDS = 600.0
 
 
@@ -24,21 +29,29 @@ def ensure_virtualenv(name: str) -> Path:
     """
     check_declared(name)
     lock_file = LOCK_DIRECTORY / f"{name}.txt"
-    directory = CACHE / f"{name}-{sys.version_info.major}.{sys.version_info.minor}"
+    base_python = _ensure_base_python(name)
+    directory = CACHE / name
     python, stamp = directory / "bin/python", directory / "stamp"
+    inputs = f"{base_python}\n{lock_file.read_text()}"
     CACHE.mkdir(exist_ok=True)
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not stamp.exists() or stamp.read_text() != lock_file.read_text():
-            # Debian's Python may lack ensurepip, so use the pip of the current environment.
-            run([sys.executable, "-m", "venv", "--clear", "--without-pip", directory])
+        if not stamp.exists() or stamp.read_text() != inputs:
+            run([base_python, "-m", "venv", "--clear", "--without-pip", directory])
             # Compiling every module takes longer than the installation, and a peer imports only a fraction of them.
             options = ["-q", "--no-compile", "--require-hashes", "--no-deps", f"--requirement={lock_file}"]
             # Some old packages have no wheel, and their build needs setuptools.
             options.append(f"--build-constraint={ROOT / 'requirements-dev.txt'}")
             run([sys.executable, "-m", "pip", "--python", python, "install", *options])
-            stamp.write_text(lock_file.read_text())
+            stamp.write_text(inputs)
     return python
+
+
+def _ensure_base_python(name: str) -> Path:
+    python_lock = LOCK_DIRECTORY / f"{name}.json"
+    if not python_lock.exists():
+        return Path(sys.executable).resolve()
+    return (conda_packages.install(python_lock, CACHE / f"{name}-python", CACHE) / "bin/python3").resolve()
 
 
 def run(command: Sequence[str | Path]) -> None:

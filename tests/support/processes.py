@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import traceback
+import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, TypeAlias
@@ -100,7 +101,9 @@ def fork(action: Callable[[], object], failpoint: str | None = None) -> int:
 
     Forking is much faster than starting a new interpreter.
     """
-    process_id = os.fork()
+    # The warning is about pytest-xdist's thread, whose locks the child never takes.
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        process_id = os.fork()
     if process_id == 0:
         try:
             if failpoint is not None:

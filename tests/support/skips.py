@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
-import sys
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
@@ -53,32 +51,17 @@ def load_rules(path: Path) -> list[Rule]:
         if not line.strip() or line.lstrip().startswith("#"):
             continue
         fields = [part.strip() for part in line.split("|")]
-        if len(fields) != 3 or not all(fields) or not is_known_condition(fields[0]):
+        if len(fields) != 3 or not all(fields) or fields[0] not in CONDITIONS:
             raise pytest.UsageError(f"{path}, line {number}: expected 'condition | test id pattern | reason pattern'")
         rules.append(Rule(*fields))
     return rules
 
 
-NAMED_CONDITIONS = ("always", "no-root", "no-fixtures", "not-debian")
-_PYTHON = re.compile(r"python(>=|<)(\d+)\.(\d+)")
-
-
-def is_known_condition(condition: str) -> bool:
-    """Return whether a rule may use this condition."""
-    return condition in NAMED_CONDITIONS or _PYTHON.fullmatch(condition) is not None
-
-
-def is_condition_met(condition: str, named_conditions: Collection[str], version: tuple[int, int]) -> bool:
-    """Return whether a condition holds, given the named conditions that hold and the Python version."""
-    match = _PYTHON.fullmatch(condition)
-    if not match:
-        return condition in named_conditions
-    threshold = (int(match[2]), int(match[3]))
-    return version >= threshold if match[1] == ">=" else version < threshold
+CONDITIONS = ("always", "no-root", "no-fixtures", "not-debian")
 
 
 def detect_conditions() -> set[str]:
-    """Return the named conditions that hold on this machine."""
+    """Return the conditions that hold on this machine."""
     conditions = {
         "no-root": os.geteuid() != 0,
         "no-fixtures": fixtures.find_data_directory() is None,
@@ -90,11 +73,9 @@ def detect_conditions() -> set[str]:
 class SkipPolicy:
     """A pytest plugin that collects the skips, reports them, and checks them against the rules."""
 
-    def __init__(self, rules: Sequence[Rule], named_conditions: Collection[str], *, strict: bool) -> None:
-        self._rules = [
-            rule for rule in rules if is_condition_met(rule.condition, named_conditions, sys.version_info[:2])
-        ]
-        self._conditions = {rule.condition for rule in self._rules}
+    def __init__(self, rules: Sequence[Rule], conditions: Collection[str], *, strict: bool) -> None:
+        self._rules = rules
+        self._conditions = conditions
         self._strict = strict
         self._skips: list[Skip] = []
 

@@ -42,7 +42,7 @@ def locked_package(needs_package_index: None, tmp_path_factory: pytest.TempPathF
 def create_project(root: Path, locked_package: LockedPackage) -> Path:
     """Create a minimal copy of the project, whose lock files list a single package."""
     shutil.copytree(ROOT / "script", root / "script", ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("pyproject.toml", "README.md", "LICENSE"):
+    for name in (".python-version", "pyproject.toml", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, root / name)
     (root / "configdb_sync").mkdir()
     (root / "configdb_sync/__init__.py").write_text("", encoding="utf-8")
@@ -206,13 +206,23 @@ def test_unusable_interpreter_in_the_python_variable_is_an_error(project: Path, 
 def test_broken_python_shims_are_skipped(project: Path, locked_package: LockedPackage, tmp_path: Path) -> None:
     shims = tmp_path / "shims"
     shims.mkdir()
-    for name in ("python3", "python3.13"):
-        (shims / name).write_text("#!/bin/sh\necho 'no such version' >&2\nexit 127\n", encoding="utf-8")
-        (shims / name).chmod(0o755)
-    (shims / "python3.12").symlink_to(sys.executable)
+    broken_shim = shims / f"python{(project / '.python-version').read_text().strip()}"
+    broken_shim.write_text("#!/bin/sh\necho 'no such version' >&2\nexit 127\n", encoding="utf-8")
+    broken_shim.chmod(0o755)
+    (shims / "python3").symlink_to(sys.executable)
     (project / "script/support/bootstrap.py").write_text("import sys; sys.exit(sys.executable)", encoding="utf-8")
     environ = packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
-    assert wait_for_result(start_bootstrap(project, environ)) == BootstrapResult(code=1, stderr=f"{shims}/python3.12\n")
+    assert wait_for_result(start_bootstrap(project, environ)) == BootstrapResult(code=1, stderr=f"{shims}/python3\n")
+
+
+def test_failed_download_of_python_names_the_alternative(project: Path, locked_package: LockedPackage) -> None:
+    """``script/fresh`` covers the successful download, because Debian's Python is too old."""
+    (project / ".python-version").write_text("3.99\n", encoding="utf-8")
+    (project / "script/support/pip.txt").write_text(locked_package.lock_entry, encoding="utf-8")
+    code, stderr = wait_for_result(start_bootstrap(project, packages.build_environ(locked_package.wheel_directory)))
+    assert code == 1
+    assert stderr.endswith("install Python 3.99, and set PYTHON=/path/to/python3.99\n")
+    assert not (project / ".venv").exists()
 
 
 def test_unknown_argument_prints_the_usage(project: Path, locked_package: LockedPackage) -> None:
@@ -276,6 +286,7 @@ def test_only_the_owner_who_used_sudo_gets_roots_files(tmp_path: Path, sudo_uid:
     """``sudo script/lab`` must leave the checkout usable, even if the script fails."""
     project, outside = tmp_path / "project", tmp_path / "outside"
     shutil.copytree(ROOT / "script", project / "script")
+    shutil.copy(ROOT / ".python-version", project)
     outside.touch()
     (project / "link").symlink_to(outside)
     os.chown(project, 4711, 4711)

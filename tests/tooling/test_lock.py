@@ -9,6 +9,7 @@ import tomllib
 from importlib.metadata import packages_distributions
 from pathlib import Path
 
+import cpython
 import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
@@ -53,11 +54,19 @@ def test_every_imported_library_is_required() -> None:
     # The programs in `scripts` run on the nodes, with the libraries that are installed there.
     paths = (path for path in (ROOT / "configdb_sync").rglob("*.py") if path.parent.name != "scripts")
     sources = "".join(path.read_text(encoding="utf-8") for path in paths)
-    modules = set(re.findall(r"^ *(?:from|import) (\w+)[\w.]*(?: import | as |$)", sources, flags=re.MULTILINE))
+    modules = set(re.findall(r"^ *(?:lazy )?(?:from|import) (\w+)[\w.]*(?: import | as |$)", sources, flags=re.MULTILINE))
     modules -= {*sys.stdlib_module_names, "_typeshed", "configdb_sync"}
     distributions = packages_distributions()
     imported_names = {canonicalize_name(name) for module in modules for name in distributions[module]}
     assert imported_names - {canonicalize_name(item.name) for item in read_requirements("postgresql")} == set()
+
+
+def test_project_and_plugin_have_the_same_python() -> None:
+    version = (ROOT / ".python-version").read_text(encoding="utf-8").strip()
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    assert project["requires-python"] == f">={version}"
+    assert cpython.read_minor_version() == version
+    assert f"python{version} " in (ROOT / "pre_build_hook").read_text(encoding="utf-8")
 
 
 def test_development_lock_includes_the_runtime_lock() -> None:

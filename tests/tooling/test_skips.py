@@ -97,21 +97,3 @@ def test_malformed_rule_is_reported_with_its_line_number(tmp_path: Path, line: s
     path.write_text(f"always | * | *\n{line}\n", encoding="utf-8")
     with pytest.raises(pytest.UsageError, match=r"skips\.txt, line 2"):
         skips.load_rules(path)
-
-
-@pytest.mark.parametrize(
-    ("condition", "version", "expected"),
-    [
-        ("python>=3.13", (3, 13), True),
-        ("python>=3.13", (3, 12), False),
-        ("python<3.12", (3, 11), True),
-        ("python<3.12", (3, 12), False),
-        ("no-root", (3, 11), True),
-        ("no-fixtures", (3, 11), False),
-    ],
-)
-def test_condition_depends_on_the_machine_and_python_version(
-    condition: str, version: tuple[int, int], *, expected: bool
-) -> None:
-    assert skips.is_known_condition(condition)
-    assert skips.is_condition_met(condition, {"always", "no-root"}, version) is expected

@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
 
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.errors import StateError
 
 Purpose = Literal["backup", "restore", "dump"]
@@ -35,11 +36,11 @@ def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -
         while True:
             path = Path(tempfile.mkdtemp(prefix=f"{_PREFIX}{purpose}-", dir=parent.absolute()))
             # Until the directory is locked, another process may treat it as abandoned and remove it.
-            if stack.enter_context(_try_lock(path)) and path.exists():
+            if stack.enter_context(_try_lock(path)) and exists(path):
                 break
         entry = state_path / path.name
         stack.callback(_remove, entry, path)
-        if not entry.exists():
+        if not exists(entry):
             entry.symlink_to(path)
         yield path
 
@@ -47,7 +48,7 @@ def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -
 def list_abandoned_directories(state_path: Path) -> list[Path]:
     """Return the staging directories that are no longer used by any process. Raises ``StateError``."""
     with _convert_errors():
-        return [path for _, path in _iter_abandoned(state_path, None) if path.exists()]
+        return [path for _, path in _iter_abandoned(state_path, None) if exists(path)]
 
 
 def remove_abandoned_directories(state_path: Path, purpose: Purpose | None = None) -> list[Path]:
@@ -55,7 +56,7 @@ def remove_abandoned_directories(state_path: Path, purpose: Purpose | None = Non
     removed_paths = []
     with _convert_errors():
         for entry, path in _iter_abandoned(state_path, purpose):
-            if path.exists():
+            if exists(path):
                 removed_paths.append(path)
             _remove(entry, path)
     return removed_paths
@@ -70,7 +71,7 @@ def _iter_abandoned(state_path: Path, purpose: Purpose | None) -> Iterator[tuple
     for entry in sorted(state_path.glob(f"{_PREFIX}{purpose or '*'}-*")):
         path = entry.resolve()
         with _try_lock(path) as is_locked:
-            if path.name == entry.name and (is_locked or not path.exists()):
+            if path.name == entry.name and (is_locked or not exists(path)):
                 yield entry, path
 
 

@@ -23,6 +23,7 @@ from typing import Annotated, Any, get_origin, get_type_hints
 
 import yaml
 
+from configdb_sync.basics.common.paths import exists, is_file
 from configdb_sync.basics.common.private_files import read_private_file, write_file_atomically
 from configdb_sync.basics.common.redaction import is_misspelling
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, compose_yaml, load_yaml
@@ -178,7 +179,7 @@ class Settings:
 
 
 def _validate_file(origin: str, name: str, path: Path) -> None:
-    if not path.is_file():
+    if not is_file(path):
         raise SettingsError(
             f"{origin}: {name!r} points to {path}, which is not a file", hint="use the path of an existing file"
         )
@@ -260,7 +261,7 @@ def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:
     if nothing was saved. Raises ``SettingsError`` if the saved file is unreadable or invalid.
     """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
-    return _parse_services(path, _read_settings_file(path).get("services")) if path.exists() else {}
+    return _parse_services(path, _read_settings_file(path).get("services")) if exists(path) else {}
 
 
 def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None:
@@ -353,7 +354,7 @@ def _merge_login(layers: Sequence[SettingsLayer]) -> tuple[dict[str, str], dict[
 def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...], Mapping[str, Mapping[str, Any]]]:
     """Load the settings file, and return its settings and its ``services`` section. Both are empty without a file."""
     try:
-        path = configured_path or (DEFAULT_FILE if DEFAULT_FILE.exists() else None)
+        path = configured_path or (DEFAULT_FILE if exists(DEFAULT_FILE) else None)
     except PermissionError:
         raise SettingsError(
             f"this user cannot read {DEFAULT_FILE.parent}", hint="run as root, or pass your own file with --settings"

@@ -16,6 +16,7 @@ from datetime import datetime
 from pathlib import Path
 
 from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.basics.common.private_files import create_private_file, find_path_risk, sync_directory
 from configdb_sync.errors import DamagedStateError, StateError
 
@@ -209,7 +210,7 @@ def read_secret(path: Path) -> bytes:
 
 def _read_or_create_secret(path: Path) -> bytes:
     try:
-        if not path.exists():
+        if not exists(path):
             _create_atomically(path, secrets.token_urlsafe(32).encode("ascii"))
     except OSError as error:
         raise _build_file_error(path, error) from error

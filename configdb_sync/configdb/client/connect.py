@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common import urls
+from configdb_sync.basics.common.paths import is_file
 from configdb_sync.configdb.client import api_paths
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connection import SerializingTransport
@@ -93,7 +94,7 @@ def connect(
     elif token_file is not None:
         token_source = tokens.from_file(token_file)
     base_url = CONFIGDB.parse_base_url(endpoint)
-    if ca_file is not None and not ca_file.is_file():
+    if ca_file is not None and not is_file(ca_file):
         raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --configdb-ca")
     # Imported here because requests is slow to load, and the embedded server does not need it.
     from configdb_sync.infrastructure.http.connections import HttpTransport

@@ -20,6 +20,7 @@ import msgspec
 from configdb_sync.basics.common import failpoints, formats, jsonvalues
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.staging import create_staging_directory
 from configdb_sync.basics.common.wording import format_names
@@ -345,7 +346,7 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
     """
     cipher = ColumnCipher(f"the dump {directory}", keyring)
     manifest_path = directory / MANIFEST_FILE
-    if not manifest_path.is_file():
+    if not is_file(manifest_path):
         raise SettingsError(f"{directory} is not a dump: it has no {MANIFEST_FILE}", hint=_DUMP_HINT)
     formats.DUMP.check(_read_file(manifest_path, cipher, dict[str, Json]), f"the dump {directory}")
     manifest = _read_file(manifest_path, cipher, Manifest)

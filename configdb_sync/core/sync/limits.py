@@ -140,7 +140,7 @@ class CircuitBreaker:
 def _drop_tracebacks(error: BaseException) -> None:
     """Clear the tracebacks of an error and its chained errors, to free the file contents that their frames refer to.
 
-    Since Python 3.12, an error caught by a ``contextmanager`` forms a reference cycle with these frames.
+    An error caught by a ``contextmanager`` forms a reference cycle with these frames.
     """
     link: BaseException | None = error
     while link is not None:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from configdb_sync.basics.common.paths import is_dir
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.envelope import CALLER_PATTERN, FUEL_TTL_SECONDS, IDENTITY_PATTERN, Signer
 
@@ -283,7 +284,7 @@ def _read_all_options(file: Path) -> dict[str, str]:
     """Return the options from ``file`` and its ``plugin.d`` directory, without their ``plugin.`` prefix."""
     options = {name.removeprefix("plugin."): value for name, value in _read_option_file(file)}
     plugin_dir = file.parent / "plugin.d"
-    for plugin_file in sorted(plugin_dir.glob("*.cfg")) if plugin_dir.is_dir() else ():
+    for plugin_file in sorted(plugin_dir.glob("*.cfg")) if is_dir(plugin_dir) else ():
         options |= {f"{plugin_file.stem}.{name}": value for name, value in _read_option_file(plugin_file)}
     return options
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.urls import get_host
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nailgun.client import NailgunClient
@@ -53,7 +54,7 @@ def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CE
     if ca_file is not None:
         # Fuel lists the master's IP addresses in the certificate as DNS names, so host name verification would fail.
         return Trust(ca_file, ignore_hostname=is_server_certificate(ca_file))
-    return Trust(master_certificate, ignore_hostname=True) if master_certificate.is_file() else Trust()
+    return Trust(master_certificate, ignore_hostname=True) if is_file(master_certificate) else Trust()
 
 
 def connect(
@@ -84,7 +85,7 @@ def connect(
     Raises:
         SettingsError: A setting, such as the URL or the CA file, is invalid.
     """
-    if ca_file is not None and not ca_file.is_file():
+    if ca_file is not None and not is_file(ca_file):
         raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --nailgun-ca")
     trust = get_nailgun_trust(ca_file, master_certificate)
 

@@ -16,6 +16,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.basics.common.private_files import write_file_atomically
 from configdb_sync.errors import SettingsError
 
@@ -31,7 +32,7 @@ def ensure_certificate(directory: Path, hosts: Sequence[str], now: datetime) -> 
     """
     name = f"api-{'+'.join(hosts)}"
     certificate_path, key_path = directory / f"{name}.crt", directory / f"{name}.key"
-    if certificate_path.exists() and key_path.exists():
+    if exists(certificate_path) and exists(key_path):
         return certificate_path, key_path
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     certificate_pem = _build_certificate(key, hosts, now).public_bytes(serialization.Encoding.PEM)

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.urls import get_host
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, decode_yaml, load_yaml
 from configdb_sync.basics.settings import parsers
@@ -73,7 +74,7 @@ class Master:
             f"var/lib/fuel/configs/{env}/cluster.yaml",
             f"etc/fuel/cluster/{env}/astute.yaml",
         )
-        return next((self.root / candidate for candidate in candidates if (self.root / candidate).is_file()), None)
+        return next((self.root / candidate for candidate in candidates if is_file(self.root / candidate)), None)
 
     def read_environment(self, env: int) -> tuple[PluginSection | None, str | None]:
         """Return the plugin's settings and the master's address from an environment's settings file.

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.private_files import has_trusted_owner
 from configdb_sync.basics.common.urls import get_host
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_yaml
@@ -153,7 +154,7 @@ def _load_cloud_config(cloud_name: str, environ: Mapping[str, str]) -> dict[str,
         )
     cloud_config = _require_mapping(clouds[cloud_name], f"cloud {cloud_name!r} in {path}")
     secure_file = path.with_name("secure.yaml")
-    if secure_file.is_file():
+    if is_file(secure_file):
         secure_config = _require_mapping(
             _load_clouds(secure_file).get(cloud_name, {}), f"cloud {cloud_name!r} in {secure_file}"
         )
@@ -187,7 +188,7 @@ def _parse_cloud_config(origin: str, cloud_config: Mapping[str, Any]) -> dict[st
 
 def _find_clouds_file(environ: Mapping[str, str]) -> Path:
     explicit_path = environ.get("OS_CLIENT_CONFIG_FILE")
-    if explicit_path and not Path(explicit_path).is_file():
+    if explicit_path and not is_file(Path(explicit_path)):
         raise SettingsError(
             f"OS_CLIENT_CONFIG_FILE points to {explicit_path}, which is not a file",
             hint="set OS_CLIENT_CONFIG_FILE to the path of a clouds.yaml",
@@ -199,7 +200,7 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
         *([Path(config_home) / "openstack/clouds.yaml"] if config_home else []),
         Path("/etc/openstack/clouds.yaml"),
     ]
-    path = next((candidate for candidate in candidates if candidate.is_file()), None)
+    path = next((candidate for candidate in candidates if is_file(candidate)), None)
     if path is None:
         raise SettingsError(
             "OS_CLOUD is set, but there is no clouds.yaml",

@@ -174,7 +174,7 @@ def build_missing_key_error(description: str, key_id: str, path: Path | None) ->
             hint="set 'key_file' to the file that contains this key",
         )
     hint = "restore the key file that contains this key; the data cannot be read without it"
-    if os.path.exists(dropped_key_file := _get_dropped_key_file(path, key_id)):  # noqa: PTH110  # never raises
+    if (dropped_key_file := _get_dropped_key_file(path, key_id)).exists():
         hint = f"the key was dropped; to use it again, append {dropped_key_file} to the key file"
     return EncryptionKeyError(f"{description} is encrypted with key {key_id}, which is not in {path}", hint=hint)
 

@@ -17,6 +17,7 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store.damage import build_damage_error
 
@@ -48,8 +49,8 @@ def has_database(url: sa.URL, description: str) -> bool:
     try:
         # The lock and WAL files are created after the database file. Check them first, so that a database that another
         # process is just creating is not reported as missing.
-        has_existed = any(add_suffix(path, suffix).exists() for suffix in (LOCK_SUFFIX, WAL_SUFFIX))
-        size = path.stat().st_size if path.exists() else None
+        has_existed = any(exists(add_suffix(path, suffix)) for suffix in (LOCK_SUFFIX, WAL_SUFFIX))
+        size = path.stat().st_size if exists(path) else None
     except OSError as error:
         raise _build_path_error(path, description, error) from None
     if size is None and has_existed:

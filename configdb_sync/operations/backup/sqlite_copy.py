@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import IO
 
 from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.basics.common.private_files import create_private_file, sync_directory
 from configdb_sync.errors import BusyError, StateError
 from configdb_sync.infrastructure.store.damage import detect_damage
@@ -61,7 +62,7 @@ def has_rows(path: Path, ignored_tables: Collection[str]) -> bool:
 
     Returns True if the database cannot be read, because it may still contain data.
     """
-    if not path.exists() or not path.stat().st_size:
+    if not exists(path) or not path.stat().st_size:
         return False
     # Open the database read-only. A writable connection would checkpoint the write-ahead log into a damaged file.
     uri = f"{path.absolute().as_uri()}?mode=ro"
@@ -147,7 +148,7 @@ def lock_database(path: Path) -> Iterator[LockedDatabase]:
     journal_paths = [add_suffix(path, suffix) for suffix in JOURNAL_SUFFIXES]
     with contextlib.ExitStack() as stack:
         files: dict[Path, IO[bytes]] = {}
-        for file_path in (*filter(Path.exists, journal_paths), path):
+        for file_path in (*filter(exists, journal_paths), path):
             files[file_path] = stack.enter_context(os.fdopen(os.open(file_path, os.O_CREAT | os.O_RDWR, 0o600), "r+b"))
             try:
                 fcntl.lockf(files[file_path], fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -17,6 +17,7 @@ from pathlib import Path
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.package import __version__
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.basics.common.private_files import sync_directory
 from configdb_sync.basics.common.staging import create_staging_directory, remove_abandoned_directories
 from configdb_sync.basics.settings.state_directory import StateDirectory, read_secret
@@ -184,7 +185,7 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
 
 def verify_secrets(directory: StateDirectory) -> dict[str, Path]:
     """Check the tokens and keys that exist, and return their paths by name. Raises the errors of ``read_secret``."""
-    paths = {name: path for name in SECRET_NAMES if (path := directory.path / name).exists()}
+    paths = {name: path for name in SECRET_NAMES if exists(path := directory.path / name)}
     for path in paths.values():
         read_secret(path)
     return paths
@@ -242,7 +243,7 @@ def _list_files_with_data(files: StateFiles) -> list[str]:
     ]
     if names or files.external_databases:
         tokens = {name: path for name, path in files.secrets.items() if path != files.directory.mask_key_file}
-        names += [name for name, path in tokens.items() if path.exists() and path.stat().st_size]
+        names += [name for name, path in tokens.items() if exists(path) and path.stat().st_size]
     return names
 
 
@@ -321,7 +322,7 @@ def _is_intact(name: str, files: StateFiles) -> bool:
         verify_database(files.build_url(files.databases[name]), _DATABASE_KINDS[name])
     except StateError:
         return False
-    return files.databases[name].exists()
+    return exists(files.databases[name])
 
 
 @contextlib.contextmanager

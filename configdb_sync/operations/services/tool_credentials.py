@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from configdb_sync.basics.common.clock import generate_message_id
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.basics.common.private_files import read_private_file, write_file_atomically
 from configdb_sync.basics.settings import loader
 from configdb_sync.errors import AccessError, SettingsError
@@ -61,7 +62,7 @@ def _select_certificates(pem_text: str) -> str:
 
 
 def _read_password(path: Path) -> str | None:
-    if not path.exists():
+    if not exists(path):
         return None
     hint = f"delete {path.parent} and the Keystone user, and try again"
     try:

@@ -89,10 +89,11 @@ def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
 def test_keystone_cookie_is_useless_without_the_services_key() -> None:
     sessions, cookie = create_keystone_sessions("unused"), create_cookie(TOKEN)
     assert TOKEN.encode() not in cookie.encode() + base64_decode(cookie)
-    assert sessions.get_session_id(cookie) == sessions.get_session_id(f"!{cookie}")
+    assert sessions.get_session_id(cookie) == TOKEN
     for verifier, given_cookie in (
         (replace(sessions, secret_key=b"other"), cookie),
         (sessions, TOKEN),
+        (sessions, f"!{cookie}"),
         (sessions, "é"),
     ):
         with pytest.raises(HTTPError) as caught:
