@@ -1,7 +1,5 @@
 """Run each benchmark in its own process, print its measurements, and end with a summary."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

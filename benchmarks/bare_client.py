@@ -3,8 +3,6 @@
 Usage: ``python -m benchmarks.bare_client REQUEST_LOG URL TOKEN_FILE CONNECTIONS``.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Mapping

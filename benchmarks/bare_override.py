@@ -4,8 +4,6 @@ It uses the project's own client and embedded server, and does no validation or 
 Arguments: the state directory and the environment's ID.
 """
 
-from __future__ import annotations
-
 import sys
 
 from configdb_sync.api.wiring.embedded import connect_embedded

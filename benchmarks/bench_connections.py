@@ -1,7 +1,5 @@
 """The memory of a worker, and the valid requests that fail, while hostile clients hold its connections."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re
@@ -45,7 +43,7 @@ def _keep_sending(connections: list[socket.socket], piece: bytes) -> Iterator[No
 def _is_served(server: Server, method: str, body: bytes = b"") -> bool:
     try:
         return server.request(method, server.write_path, body).status < 300
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -1,7 +1,5 @@
 """The memory of a sync in which every node fails, with one file of 75 KB per node."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path

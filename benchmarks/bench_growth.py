@@ -1,7 +1,5 @@
 """How the CPU time and memory of a sync from directories grow with the number of nodes, at 400 KB of files each."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 Times are the CPU times of one Ruby process. They leave out its start, the server's work and the wait for the server.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ baseline is the first sync of the same directories, without rules. All times are
 ConfigDB.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The manifests are generated, in the size of fuel-library 9.2. ``CONFIGDB_SYNC_MANIFESTS`` names others.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Iterator

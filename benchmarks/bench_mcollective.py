@@ -4,8 +4,6 @@ The baselines use the project's own connection to the broker. The simulated node
 neither parsed nor uploaded; ``bench_scale_out.py`` measures a whole stage.
 """
 
-from __future__ import annotations
-
 import json
 import resource
 import subprocess

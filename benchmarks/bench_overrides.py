@@ -1,7 +1,5 @@
 """The cost of 100 override rules on 1000 node directories of 400 KB (embedded ConfigDB, SQLite), by the clock."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import tempfile

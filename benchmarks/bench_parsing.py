@@ -4,8 +4,6 @@ Times are CPU times. CSafeLoader would take over a minute, so it parses a sample
 Our reader parses each distinct block once, and CSafeLoader every file, so the ratio shows how much the files share.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import tempfile

@@ -4,8 +4,6 @@ Fuel's manifests are not part of the project. If ``FUEL_LIBRARY_MODULES`` names 
 9.2, it is scanned too, and compared with the lookups that Puppet made on a compute node (``CONFIGDB_SYNC_FIXTURES``).
 """
 
-from __future__ import annotations
-
 import json
 import os
 import tempfile

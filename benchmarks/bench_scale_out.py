@@ -8,8 +8,6 @@ the broker, a fake Nailgun and the simulated nodes, which take as long to reply 
 reads the files from disk and compresses them.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -3,8 +3,6 @@
 Only our server checks a token, and only it keeps connections open: tuning-box has gunicorn's synchronous workers.
 """
 
-from __future__ import annotations
-
 import json
 import operator
 import random
@@ -113,7 +111,9 @@ def compare_rates(
     """Return the median ratio of two request rates, measured in alternating slices of ``seconds``."""
     rates, baseline_rates = measure_rates([workload, baseline], seconds=seconds, rounds=rounds)
     detail = f"{statistics.median(rates):.0f} and {statistics.median(baseline_rates):.0f} requests/s"
-    return Measurement(name, statistics.median(map(operator.truediv, rates, baseline_rates)), detail=detail, **fields)
+    return Measurement(
+        name, statistics.median(map(operator.truediv, rates, baseline_rates, strict=True)), detail=detail, **fields
+    )
 
 
 def measure(full: bool) -> Iterator[Measurement]:

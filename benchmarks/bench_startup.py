@@ -3,8 +3,6 @@
 ``--help`` needs only some of them, so its limit is below 1.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The CPU time of three reports on 200 nodes with 20 rules, relative to 3 nodes (embedded ConfigDB, SQLite)."""
 
-from __future__ import annotations
-
 import statistics
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The status page of an environment with 1000 nodes, relative to one with 10."""
 
-from __future__ import annotations
-
 import statistics
 import tempfile
 from collections.abc import Callable, Iterator

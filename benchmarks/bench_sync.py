@@ -3,8 +3,6 @@
 Times are clock times, so they include the server's share.
 """
 
-from __future__ import annotations
-
 import json
 import statistics
 import subprocess

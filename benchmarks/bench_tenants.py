@@ -1,7 +1,5 @@
 """The tenant admin API relative to Keystone, and how it scales with the number of tenants and data sources."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import statistics

@@ -5,8 +5,6 @@ Only our server locks the environment, adds a history entry, computes the warnin
 status. Its state database is always SQLite.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import tempfile

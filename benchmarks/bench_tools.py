@@ -1,7 +1,5 @@
 """What another tool waits for when it reads the nodes' values with ``requests`` (embedded ConfigDB, SQLite)."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -3,8 +3,6 @@
 The Hiera files are read from directories, and the nodes' replies are prepared, so neither side pays for a broker.
 """
 
-from __future__ import annotations
-
 import logging
 import statistics
 import tempfile

@@ -3,8 +3,6 @@
 The chart is printed as SVG. It needs gnuplot, from Debian's ``gnuplot-nox`` package.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 from collections import defaultdict

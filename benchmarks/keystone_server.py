@@ -3,8 +3,6 @@
 ``CONFIGDB_SYNC_PACKAGES`` names the site-packages directory that provides gunicorn.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import Any

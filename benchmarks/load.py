@@ -4,8 +4,6 @@ The client shares the machine with the servers, so it prepares its requests in a
 Servers that are compared take turns in short slices, so that other load on the machine affects them equally.
 """
 
-from __future__ import annotations
-
 import itertools
 import multiprocessing
 import re

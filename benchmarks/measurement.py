@@ -7,8 +7,6 @@ A limit on time is always a ratio to another server or a baseline from the same 
 the machine.
 """
 
-from __future__ import annotations
-
 import statistics
 import sys
 from collections.abc import Callable, Iterable, Sequence

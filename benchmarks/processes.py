@@ -1,7 +1,5 @@
 """Measure the time, CPU and memory of a subprocess or a function call."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

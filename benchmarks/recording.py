@@ -3,8 +3,6 @@
 Usage: ``python -m benchmarks.recording REQUEST_LOG ARGUMENT...``.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

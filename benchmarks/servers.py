@@ -1,7 +1,5 @@
 """Start the servers that the benchmarks measure."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -4,8 +4,6 @@ Usage: ``python -m benchmarks.simulation CLIENT_CFG TREES FIRST_ID COUNT LATENCI
 a JSON object.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -4,8 +4,6 @@ Sizes and structure follow real environments. ``astute.yaml`` lists every node, 
 and 468 KB for 200. Nodes differ in their network scheme, volumes, ID and a few scalars.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Plugins, scheduling and fixtures for all tests."""
 
-from __future__ import annotations
-
 import json
 import logging
 import math

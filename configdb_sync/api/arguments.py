@@ -1,9 +1,6 @@
 """Argument types and defaults that are shared by the API's methods."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.changes import parse_levels
@@ -11,10 +8,10 @@ from configdb_sync.configdb.client.changes import parse_levels
 DEFAULT_BATCH_SIZE = "20%"
 """The share of the nodes that ``deploy`` redeploys in one batch by default."""
 
-Key: TypeAlias = str | Sequence[str]
+type Key = str | Sequence[str]
 """A key, either as a string in Puppet's dotted syntax (``a."b.c".d``) or as a sequence of segments."""
 
-Level: TypeAlias = str | None
+type Level = str | None
 """A level in ConfigDB's hierarchy, such as ``nodes=node-2`` or ``role=compute,nodes=2``.
 
 Both ``/`` and None mean the environment level.

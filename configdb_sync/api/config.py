@@ -1,7 +1,5 @@
 """``Environment.config``: read and write raw ConfigDB documents."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace

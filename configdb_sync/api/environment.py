@@ -3,15 +3,13 @@
 Each method imports its implementation lazily, so that a lookup, for example, does not have to load the sync code.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key
 from configdb_sync.api.wiring.queries import look_up_key, open_stored_nodes
@@ -26,21 +24,23 @@ from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.queries.stored_keys import StoredKey
 from configdb_sync.core.queries.stored_nodes import StoredNodes
 from configdb_sync.errors import SettingsError
-
-if TYPE_CHECKING:
-    from configdb_sync.api.config import Config
-    from configdb_sync.api.history import History
-    from configdb_sync.api.nodes import EnvironmentNodes
-    from configdb_sync.api.overrides import Overrides
-    from configdb_sync.api.wiring.runs import SyncJob
-    from configdb_sync.basics.common.stages import Stage
-    from configdb_sync.core.deploy.execute.rollout import RolloutListener
-    from configdb_sync.core.deploy.interruption import Interruption
-    from configdb_sync.core.deploy.plan import RolloutPlan
-    from configdb_sync.core.deploy.report import RolloutReport
-    from configdb_sync.core.sync.plan import Plan
-    from configdb_sync.core.sync.report.outcome import Report
-    from configdb_sync.core.sync.report.progress import ProgressListener
+lazy from configdb_sync.api.config import Config
+lazy from configdb_sync.api.history import History
+lazy from configdb_sync.api.nodes import EnvironmentNodes
+lazy from configdb_sync.api.overrides import Overrides
+lazy from configdb_sync.api.wiring import rollout, runs
+lazy from configdb_sync.api.wiring.failed_starts import record_failed_start
+lazy from configdb_sync.api.wiring.runs import SyncJob
+lazy from configdb_sync.api.wiring.sources import find_last_source
+lazy from configdb_sync.api.wiring.tracking import find_running_batch
+lazy from configdb_sync.basics.common.stages import Stage
+lazy from configdb_sync.core.deploy.execute.rollout import RolloutListener
+lazy from configdb_sync.core.deploy.interruption import Interruption
+lazy from configdb_sync.core.deploy.plan import RolloutPlan
+lazy from configdb_sync.core.deploy.report import RolloutReport
+lazy from configdb_sync.core.sync.plan import Plan
+lazy from configdb_sync.core.sync.report.outcome import Report
+lazy from configdb_sync.core.sync.report.progress import ProgressListener
 
 Side = Literal["node", "configdb"]
 """The side whose data is used when a sync cannot tell whether the node or ConfigDB should take precedence."""
@@ -63,15 +63,11 @@ class Environment:
     @property
     def nodes(self) -> EnvironmentNodes:
         """The environment's nodes."""
-        from configdb_sync.api.nodes import EnvironmentNodes
-
         return EnvironmentNodes(self.id, self.session, self.source)
 
     @property
     def overrides(self) -> Overrides:
         """The environment's override rules."""
-        from configdb_sync.api.overrides import Overrides
-
         return Overrides(self.id, self.session, self.source)
 
     def check_source(self) -> None:
@@ -80,8 +76,6 @@ class Environment:
         Raises:
             ConfigDBSyncError: The files cannot be accessed.
         """
-        from configdb_sync.api.wiring import runs
-
         options = runs.build_run_options(self.session.settings, self.id)
         runs.check_source(self.session, self._get_source_or_last_used(), options)
 
@@ -100,8 +94,6 @@ class Environment:
 
     def _get_source_or_last_used(self) -> str | Path:
         """Return the source that the caller specified, falling back to the source of the last sync."""
-        from configdb_sync.api.wiring.sources import find_last_source
-
         return find_last_source(self.session, self.id) if self.source is None else self.source
 
     def _format_default_source(self, source: str | Path) -> str | None:
@@ -111,15 +103,11 @@ class Environment:
     @property
     def config(self) -> Config:
         """The environment's raw ConfigDB documents."""
-        from configdb_sync.api.config import Config
-
         return Config(self.id, self.session)
 
     @property
     def history(self) -> History:
         """The environment's history of sync runs and changes."""
-        from configdb_sync.api.history import History
-
         return History(self.id, self.session, lambda: self.id)
 
     def plan(
@@ -149,8 +137,6 @@ class Environment:
             SettingsError: An argument is invalid, or the source of the nodes' files is missing.
             ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
-        from configdb_sync.api.wiring import runs
-
         options = runs.build_run_options(self.session.settings, self.id, accept=accept, node_changes=node_changes)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         self.check_tenant()
@@ -194,10 +180,6 @@ class Environment:
             PlanChangedError: The current plan does not match ``digest``.
             ConfigDBSyncError: A request to ConfigDB, Nailgun or the message bus failed.
         """
-        from configdb_sync.api.wiring import runs
-        from configdb_sync.api.wiring.failed_starts import record_failed_start
-        from configdb_sync.api.wiring.tracking import find_running_batch
-
         settings = runs.limit_waits(self.session.settings, stage)
         session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())
         if stage is not None and session.nailgun_timeout is None:
@@ -238,8 +220,6 @@ class Environment:
             RolloutFailedError: A service remains down.
             ConfigDBSyncError: Any of the errors that ``plan_rollout`` can raise.
         """
-        from configdb_sync.api.wiring import rollout
-
         return rollout.finish_new_nodes(self.session, self.id, self._get_source_or_last_used())
 
     def plan_rollout(
@@ -275,8 +255,6 @@ class Environment:
             SettingsError: An argument is invalid.
             ConfigDBSyncError: A request to ConfigDB or Nailgun failed.
         """
-        from configdb_sync.api.wiring import rollout
-
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
         self.check_tenant()
@@ -339,10 +317,6 @@ class Environment:
                 ``DegradedClusterError``.
             ConfigDBSyncError: A request to ConfigDB or Nailgun failed.
         """
-        from configdb_sync.api.wiring import rollout
-        from configdb_sync.core.deploy.execute.rollout import RolloutListener
-        from configdb_sync.core.deploy.interruption import Interruption
-
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         self.check_tenant()
         return rollout.deploy(

@@ -1,7 +1,5 @@
 """``Environment.history`` and ``Workspace.history``: list sync runs and changes, and undo changes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager

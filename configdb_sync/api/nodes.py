@@ -1,7 +1,5 @@
 """``Environment.nodes``: list, inspect, replace and forget nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """``Environment.overrides``: list and change override rules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
@@ -34,7 +32,7 @@ from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.validated_changes import ResultT, add_last_warnings
+from configdb_sync.core.overrides.validated_changes import add_last_warnings
 from configdb_sync.core.overrides.validation import Proposal, Secret, unwrap_value
 from configdb_sync.errors import SettingsError
 
@@ -147,7 +145,7 @@ class Overrides:
         has_options = any(parse_key(key)[0] == CONFIGURATION_KEY for key, _ in assignments)
         return self._change(change, dry_run=dry_run, check_options=has_options)
 
-    def _change(
+    def _change[ResultT: ChangeResult](
         self, change: Callable[[OverrideEditor], ResultT], *, dry_run: bool, check_options: bool = True
     ) -> ResultT:
         """Open an override editor and call ``change`` with it.

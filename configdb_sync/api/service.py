@@ -3,8 +3,6 @@
 Requests share one ConfigDB client. Each change is recorded with the HTTP caller as its author.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager

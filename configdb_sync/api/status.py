@@ -1,7 +1,5 @@
 """Read the status of environments without a running service."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import replace
@@ -31,6 +29,7 @@ from configdb_sync.operations.status.export import StatusExport, build_export
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.tenants.status import StatusUpdate
+lazy from configdb_sync.api.wiring.rollout_history import forget_erased_nodes
 
 _UNKNOWN_DEPLOYMENTS = DeploymentSummary({}, KeyProgress(None, 0, None), "an internal error occurred")
 
@@ -95,9 +94,6 @@ def _forget_erased_rollouts(session: Session, database: Database, environment_id
     open_findings = FindingStore(database, session.clock).list_open(environment_id)
     has_history = any(finding.kind in ROLLOUT_KINDS for finding in open_findings)
     if has_history and ErasedNodeStore(database, environment_id).load():
-        # Imported lazily, because the status rarely needs the rollout code.
-        from configdb_sync.api.wiring.rollout_history import forget_erased_nodes
-
         forget_erased_nodes(session, database, environment_id)
 
 

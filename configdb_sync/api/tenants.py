@@ -1,7 +1,5 @@
 """Manage tenants and the data sources that they own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
@@ -46,6 +44,8 @@ from configdb_sync.tenants.results import (
 )
 from configdb_sync.tenants.rows import ChangeInfo, build_change_info, require_existing_tenant
 from configdb_sync.tenants.tokens import derive_token
+lazy from configdb_sync.api.wiring.outside_changes import track_outside_changes
+lazy from configdb_sync.infrastructure.policy import files, rules
 
 _NO_LIMIT = 10**9
 _ORIGIN = "command line"
@@ -276,9 +276,6 @@ class Tenants:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
 
     def _update_statuses(self, registry: Registry) -> None:
-        # Imported lazily, because the other tenant commands do not need the override code.
-        from configdb_sync.api.wiring.outside_changes import track_outside_changes
-
         history = StatusHistory(registry.database, self._session.clock)
         if environment_ids := history.runs.list_environments():
             # The stored status must be available without ConfigDB.
@@ -326,8 +323,6 @@ class Tenants:
 
 def render_policy_sample() -> str:
     """Return a policy file with all default rules commented out."""
-    from configdb_sync.infrastructure.policy import files, rules  # Imported lazily, because it loads oslo.policy.
-
     return files.render_sample(rules.NAMESPACE)
 
 
@@ -337,7 +332,5 @@ def validate_policy_file(path: Path) -> dict[str, str]:
     Raises ``SettingsError`` if the file is invalid or contains a policy rule that has no effect, such as a rule that no
     API request uses.
     """
-    from configdb_sync.infrastructure.policy import files, rules  # Imported lazily, because it loads oslo.policy.
-
     checks, _stamp = files.read_policy_file(path, rules.build_default_rules(), strict=True)
     return checks

@@ -1,7 +1,5 @@
 """Check environments for drift and other problems, once or at an interval."""
 
-from __future__ import annotations
-
 import logging
 import socket
 from collections.abc import Callable, Collection, Iterator, Sequence

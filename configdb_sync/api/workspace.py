@@ -3,12 +3,10 @@
 The methods import their implementations lazily, to keep startup fast.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.session import Session, open_session
@@ -21,11 +19,14 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.store import FindingStore
-
-if TYPE_CHECKING:
-    from configdb_sync.api.history import History
-    from configdb_sync.api.tenants import Tenants
-    from configdb_sync.operations.status.views.environments import EnvironmentSummary
+lazy from configdb_sync.api.history import History
+lazy from configdb_sync.api.status import export_status
+lazy from configdb_sync.api.tenants import Tenants
+lazy from configdb_sync.api.wiring.fuel_state import is_deleted_in_fuel
+lazy from configdb_sync.api.wiring.node_selection import select_node_ids
+lazy from configdb_sync.api.wiring.sources import MCOLLECTIVE, read_environment_ids
+lazy from configdb_sync.fuel.nailgun.model import MASTER_UID
+lazy from configdb_sync.operations.status.views.environments import EnvironmentSummary
 
 __all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]
 
@@ -78,15 +79,11 @@ class Workspace:
     @property
     def history(self) -> History:
         """The history of sync runs and changes. It covers all environments, unless the ``env`` setting selects one."""
-        from configdb_sync.api.history import History
-
         return History(None, self.session, lambda: self.environment().id)
 
     @property
     def tenants(self) -> Tenants:
         """The tenants, and the environments and data sources that they own."""
-        from configdb_sync.api.tenants import Tenants
-
         return Tenants(self.session, lambda: self.environment().id)
 
     def __enter__(self) -> Self:
@@ -142,8 +139,6 @@ class Workspace:
         Raises:
             SettingsError: No status is recorded for the requested environment.
         """
-        from configdb_sync.api.status import export_status
-
         session = self.session if environment_id is None else self.environment(environment_id).session
         return export_status(session, environment_id).summaries
 
@@ -186,10 +181,6 @@ class Workspace:
         Node IDs and the name ``master`` are returned unchanged. The environment is only needed to resolve other names
         and roles.
         """
-        from configdb_sync.api.wiring.node_selection import select_node_ids
-        from configdb_sync.api.wiring.sources import MCOLLECTIVE
-        from configdb_sync.fuel.nailgun.model import MASTER_UID
-
         names, roles = parse_selection(node, role)
         identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
         other_names = tuple(name for name in names if name not in identities)
@@ -201,8 +192,6 @@ class Workspace:
     def _find_only_environment_id(self, source: str | Path | None) -> int:
         file_ids = []
         if source is not None:
-            from configdb_sync.api.wiring.sources import read_environment_ids
-
             file_ids = read_environment_ids(source)
         if len(file_ids) == 1:
             return file_ids[0]
@@ -210,8 +199,6 @@ class Workspace:
             deleted_ids = FindingStore(database, self.session.clock).list_deleted()
         environment_ids = [known_id for known_id in self.list_environment_ids() if known_id not in deleted_ids]
         if len(environment_ids) > 1:
-            from configdb_sync.api.wiring.fuel_state import is_deleted_in_fuel
-
             environment_ids = [
                 known_id for known_id in environment_ids if not is_deleted_in_fuel(self.session, known_id)
             ]

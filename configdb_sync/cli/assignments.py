@@ -3,8 +3,6 @@
 Secrets are rejected, because other users of the machine can see a command's arguments.
 """
 
-from __future__ import annotations
-
 from configdb_sync.basics.common.jsonvalues import Json, iter_scalars
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key

@@ -3,8 +3,7 @@
 The subcommands are named after those of ``fuel2 config``.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +20,6 @@ from configdb_sync.cli.formats import output_option
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
-    F,
     check_bare_key,
     data_source_option,
     file_option,
@@ -49,7 +47,7 @@ _all_keys_option = click.option(
 )
 
 
-def _add_value_options(function: F) -> F:
+def _add_value_options[F: Callable[..., Any]](function: F) -> F:
     """Add the options that specify a value and its type, and the flags that disable the checks for typos."""
     options = [
         click.option(

@@ -1,7 +1,5 @@
 """The ``deploy`` command."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 from typing import Any

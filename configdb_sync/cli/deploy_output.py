@@ -1,7 +1,5 @@
 """The JSON form of rollout plans and reports."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from itertools import starmap
 from typing import Self

@@ -1,7 +1,5 @@
 """Show the progress of a rollout."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 from configdb_sync.basics.common.wording import format_count, format_names, format_node_ids

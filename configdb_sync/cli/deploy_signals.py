@@ -1,7 +1,5 @@
 """Stop a rollout safely when the process receives a signal."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

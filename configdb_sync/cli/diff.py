@@ -1,7 +1,5 @@
 """``configdb-sync diff``: compare nodes, environments, or the versions of a document."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 import click

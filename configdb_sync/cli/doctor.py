@@ -1,7 +1,5 @@
 """The ``doctor`` command, which shows the settings and tests the connections."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any

@@ -4,8 +4,6 @@ This module also terminates a sync that hangs. When the sync runs as a deploymen
 the exit code that Fuel expects.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

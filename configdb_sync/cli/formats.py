@@ -1,10 +1,8 @@
 """The ``--format`` option, and the output of a command as JSON or YAML."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import msgspec
@@ -12,8 +10,6 @@ import msgspec
 from configdb_sync.basics.common.hints import add_environment_to_fields
 from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.configdb.client import typed
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 DATA_FORMATS = ("json", "yaml")
 
@@ -26,7 +22,9 @@ class FormatOption(click.Option):
         self.output_type = output_type
 
 
-def output_option(output_type: Any, *, formats: Sequence[str] = ("text", *DATA_FORMATS)) -> Callable[[F], F]:
+def output_option[F: Callable[..., Any]](
+    output_type: Any, *, formats: Sequence[str] = ("text", *DATA_FORMATS)
+) -> Callable[[F], F]:
     """Add ``--format`` to a command, which receives it as ``output_format``. The first format is the default.
 
     ``output_type`` is the ``msgspec.Struct`` or dataclass that the command passes to ``show_json``, or a union of them.

@@ -1,7 +1,5 @@
 """Custom click classes for commands, groups and options, and the layout of their ``--help`` output."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import logging
@@ -10,7 +8,7 @@ import shlex
 import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeAlias, TypeGuard
+from typing import Any, TypeGuard
 
 import click
 from click.shell_completion import CompletionItem
@@ -19,7 +17,7 @@ from configdb_sync.basics.common.hints import SUGGESTED_COMMAND, add_environment
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.errors import ConfigDBSyncError
 
-CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
+type CommandTable = Mapping[str, Mapping[str, tuple[str, str]]]
 """The commands in a group, as ``{help heading: {command name: (import path, short help)}}``.
 
 The import path is relative to ``configdb_sync.cli``.

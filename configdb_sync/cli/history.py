@@ -1,8 +1,7 @@
 """``configdb-sync history``: show sync runs, changes and document versions, and undo changes."""
 
-from __future__ import annotations
-
 import functools
+from collections.abc import Callable
 from typing import Any
 
 import click
@@ -29,7 +28,6 @@ from configdb_sync.cli.history_output import (
 )
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
-    F,
     check_bare_key,
     data_source_option,
     env_option,
@@ -43,7 +41,7 @@ from configdb_sync.cli.tables import TableOutput, table_options
 from configdb_sync.errors import SettingsError
 
 
-def _with_history(function: F) -> F:
+def _with_history[F: Callable[..., Any]](function: F) -> F:
     """Add the options that select a history, and pass the command a ``History`` and a ``DocumentHistory``.
 
     The ``DocumentHistory`` argument is None unless ``--data-source`` is given.

@@ -1,7 +1,5 @@
 """The output of the ``history`` command: sync runs, changes and document versions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime

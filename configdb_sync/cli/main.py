@@ -1,7 +1,5 @@
 """The top-level command, and the conversion of errors to a message and an exit code."""
 
-from __future__ import annotations
-
 import io
 import logging
 import os
@@ -95,7 +93,7 @@ def main(arguments: list[str] | None = None) -> None:
         name, separator, _value = invalid_arguments[0].partition("=")
         argument = sanitize_line(os.fsencode(name).decode("utf-8", "backslashreplace")) + (separator and "=...")
         _exit_with_error(f"{argument} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         _exit_with_error(
             "interrupted; nothing was left half written, so you can run the command again", ExitCode.INTERNAL
         )

@@ -1,7 +1,5 @@
 """``configdb-sync node``: list, inspect, restore, replace and forget nodes."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Options that several commands share. Most of them are generated from the settings."""
 
-from __future__ import annotations
-
 import functools
 import math
 import os
@@ -10,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import click
 
@@ -23,8 +21,6 @@ from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, set_hint_environment
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.errors import SettingsError
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _FILE_IN_STATE = "a file in the state directory"
 _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str, str]]] = {
@@ -110,7 +106,7 @@ class SettingOption:
             return self.unset_text
         return f"{default:g}" if isinstance(default, float) else format_setting(default).replace(",", ", ")
 
-    def add_to(self, function: F) -> F:
+    def add_to[F: Callable[..., Any]](self, function: F) -> F:
         """Add this option to a command's function."""
         help_text = f"{self.text}  [default: {self.default_text}]" if self.default_text else self.text
         flag_attributes: dict[str, Any] = {"is_flag": True, "default": None} if self.metavar is None else {}
@@ -146,7 +142,7 @@ PLAN_SETTINGS = (
 SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "keep_runs")
 
 
-def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:
+def with_session[F: Callable[..., Any]](*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:
     """Add options for settings to a command, and pass it a ``Session`` as the first argument.
 
     ``--settings`` is always added. ``--key-file`` is added if the command opens a database.
@@ -195,7 +191,7 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
     return decorate
 
 
-def with_environment(
+def with_environment[F: Callable[..., Any]](
     *setting_names: str, min_id: int = 1, source: bool = False, needs_state: bool = True
 ) -> Callable[[F], F]:
     """Like ``with_session``, but add an optional ``--env`` and pass an ``api.Environment`` as the first argument.
@@ -222,11 +218,11 @@ def with_environment(
     return decorate
 
 
-def _grouped_option(heading: str, *names: str, **attributes: Any) -> Callable[[F], F]:
+def _grouped_option[F: Callable[..., Any]](heading: str, *names: str, **attributes: Any) -> Callable[[F], F]:
     return click.option(*names, cls=GroupedOption, heading=heading, **attributes)
 
 
-def target_option(*names: str, **attributes: Any) -> Callable[[F], F]:
+def target_option[F: Callable[..., Any]](*names: str, **attributes: Any) -> Callable[[F], F]:
     """Return a click option that is listed under the "Target" heading in the help, such as ``--level``."""
     return _grouped_option(TARGET_HEADING, *names, **attributes)
 
@@ -271,7 +267,9 @@ class DurationRange(FiniteRange):
         return super().convert(value if duration is None else duration / self._unit, param, ctx)
 
 
-def env_option(help_text: str, *, min_id: int = 1, required: bool = False, multiple: bool = False) -> Callable[[F], F]:
+def env_option[F: Callable[..., Any]](
+    help_text: str, *, min_id: int = 1, required: bool = False, multiple: bool = False
+) -> Callable[[F], F]:
     """Return the ``--env`` option.
 
     The command receives the value as ``environment``, or as ``environments`` if ``multiple`` is true.
@@ -283,7 +281,9 @@ def env_option(help_text: str, *, min_id: int = 1, required: bool = False, multi
     )
 
 
-def data_source_option(help_text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
+def data_source_option[F: Callable[..., Any]](
+    help_text: str = "The data source.", *, required: bool = False
+) -> Callable[[F], F]:
     """Return the ``--data-source`` option."""
     return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=help_text)
 
@@ -301,7 +301,9 @@ class NamedPath(click.Path):
         return super().convert(value, param, ctx)
 
 
-def file_option(*names: str, text: str, allow_dash: bool = False, **attributes: Any) -> Callable[[F], F]:
+def file_option[F: Callable[..., Any]](
+    *names: str, text: str, allow_dash: bool = False, **attributes: Any
+) -> Callable[[F], F]:
     """Return an option that takes a file path. With ``allow_dash``, ``-`` means standard input or output."""
     path_type = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if allow_dash else NamedPath()
     return click.option(*names, type=path_type, metavar="FILE", help=text, **attributes)
@@ -379,7 +381,7 @@ yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask for conf
 show_secrets_option = click.option("--show-secrets", is_flag=True, help="Show secrets in clear text.")
 
 
-def selection_options(function: F) -> F:
+def selection_options[F: Callable[..., Any]](function: F) -> F:
     """Add ``--node`` and ``--role``, whose values can be passed to the API as ``node`` and ``role``."""
     help_by_flag = {
         "--role": "Select nodes by role (comma-separated).",

@@ -1,7 +1,5 @@
 """Print messages and values safely, wrapped to the width of the terminal, and ask for confirmation."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """``configdb-sync override``: set, remove and list overrides."""
 
-from __future__ import annotations
-
 import functools
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence

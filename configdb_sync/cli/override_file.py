@@ -1,7 +1,5 @@
 """``configdb-sync override export`` and ``apply``: manage rules in a version-controlled file."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path

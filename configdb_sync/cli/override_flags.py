@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, NAILGUN_SETTINGS, F, with_environment
+from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, NAILGUN_SETTINGS, with_environment
 from configdb_sync.errors import SettingsError
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
@@ -28,7 +28,7 @@ change_type_option = click.option(
 )
 
 
-def with_sync(*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
+def with_sync[F: Callable[..., Any]](*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
     """Like ``with_environment``, but also add and validate the ``--dry-run`` and ``--sync`` options."""
 
     def decorate(function: F) -> F:

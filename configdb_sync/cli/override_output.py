@@ -1,7 +1,5 @@
 """Print overrides and the results of changing them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -33,6 +31,7 @@ from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.service_options import describe_ensure_change
 from configdb_sync.core.overrides.tracking.states import NodeState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+lazy from configdb_sync.cli import execution
 
 _MAX_VALUE_CHANGES = 20
 _WARNINGS_REPORTED_BY_SYNC = (
@@ -72,8 +71,6 @@ def show_changed_rules(result: ChangeResult) -> None:
 
 def sync_changed_nodes(env: Environment, result: ChangeResult) -> ExitCode:
     """Sync the nodes that a change affects, and print the report."""
-    from configdb_sync.cli import execution  # Deferred: it is slow to import, and needed only for --sync.
-
     exit_code = show_errors_or_next_step(result) if result.errors else ExitCode.OK
     try:
         # Do not upload manual edits on the nodes. The user only asked to change an override, and has not reviewed them.

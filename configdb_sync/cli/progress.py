@@ -1,18 +1,16 @@
 """Report the progress of a run on standard error, as a bar on a terminal or as plain lines in a log."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
+
+lazy from rich import console, progress
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.cli.help import is_quiet
-
-if TYPE_CHECKING:
-    from configdb_sync.core.sync.report.progress import ProgressListener
+lazy from configdb_sync.core.sync.report.progress import ProgressListener
 
 PROGRESS_INTERVAL_SECONDS = 10.0
 
@@ -64,9 +62,6 @@ class BarProgress:
     """Reports progress as a bar on a terminal."""
 
     def __init__(self) -> None:
-        # Deferred: most runs have no terminal, and loading rich takes longer than a small run.
-        from rich import console, progress
-
         self._bar = progress.Progress(
             progress.TextColumn("{task.description}"),
             progress.BarColumn(),

@@ -1,7 +1,5 @@
 """``configdb-sync lookup`` and ``find``: query an environment's settings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ``plan``, ``sync`` and ``approve`` commands."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from pathlib import Path

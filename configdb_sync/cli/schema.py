@@ -3,8 +3,6 @@
 ``python -m configdb_sync.cli.schema`` prints it.
 """
 
-from __future__ import annotations
-
 import json
 import types
 import typing

@@ -1,7 +1,5 @@
 """Read a service's command-line options from the ``services`` section of the settings file."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -13,7 +11,6 @@ from configdb_sync.api.admin.services import ServiceDefinition, StartupCheck
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings import parsers
 from configdb_sync.basics.settings.loader import ENABLED_KEY, PARSERS
-from configdb_sync.cli.options import F
 from configdb_sync.errors import SettingsError
 
 _EXCLUDED_PARAMETERS = frozenset(
@@ -22,7 +19,9 @@ _EXCLUDED_PARAMETERS = frozenset(
 """Parameters that a service's section cannot set: top-level settings, and options for interactive use."""
 
 
-def with_service_options(service: str, *, only_with: str | None = None, exclude: str | None = None) -> Callable[[F], F]:
+def with_service_options[F: Callable[..., Any]](
+    service: str, *, only_with: str | None = None, exclude: str | None = None
+) -> Callable[[F], F]:
     """Fill in a command's omitted options from the settings file.
 
     Apply this decorator directly below ``with_session``.

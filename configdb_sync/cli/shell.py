@@ -1,7 +1,5 @@
 """Tab completion for bash."""
 
-from __future__ import annotations
-
 import os
 from typing import ClassVar
 

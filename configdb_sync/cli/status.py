@@ -1,7 +1,5 @@
 """``configdb-sync status``: the status of environments and their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 from itertools import filterfalse

@@ -4,8 +4,6 @@ For example, ``plan`` returns its normal exit code in ``configdb-sync plan | hea
 is closed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

@@ -1,7 +1,5 @@
 """Print lists as tables, CSV, JSON or YAML, with a choice of columns."""
 
-from __future__ import annotations
-
 import csv
 import functools
 import io
@@ -13,11 +11,16 @@ from typing import Any
 
 import click
 import msgspec
+lazy from rich.cells import cell_len, set_cell_size
+lazy from rich.console import Console
+lazy from rich.table import Column
+lazy from rich.table import Table as RichTable
+lazy from rich.text import Text
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
 from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.keys import KeyedOutput, format_key
-from configdb_sync.cli.formats import DATA_FORMATS, F, output_option, show_json
+from configdb_sync.cli.formats import DATA_FORMATS, output_option, show_json
 from configdb_sync.cli.output import get_terminal_width, show_data, show_message
 from configdb_sync.errors import SettingsError
 
@@ -122,7 +125,9 @@ class TableOutput:
             click.echo("\n".join(self.table.format(rows)))
 
 
-def table_options(output_type: Any, *tables: Table, text_formats: Sequence[str] = ("text",)) -> Callable[[F], F]:
+def table_options[F: Callable[..., Any]](
+    output_type: Any, *tables: Table, text_formats: Sequence[str] = ("text",)
+) -> Callable[[F], F]:
     """Add ``--format`` and ``--column`` to a command, which receives them as a ``TableOutput`` named ``output``.
 
     The first of ``tables`` is the default. The command can select another table with ``dataclasses.replace``.
@@ -162,16 +167,13 @@ def format_table(
         fit: Whether to fit the table to the terminal. In a pipe, the width is never limited, because ``grep`` needs
             each row on one line.
     """
-    # Deferred: most commands print no table.
-    from rich.cells import cell_len, set_cell_size
-
     text_rows = [headings, *([sanitize_line(_format_table_cell(value)) for value in row] for row in rows)]
     widths = [max(map(cell_len, column)) for column in zip(*text_rows, strict=True)]
     terminal_width = get_terminal_width(sys.stdout) if fit else None
     if terminal_width is not None and _add_up_widths(widths) > terminal_width:
         return _fit_table(text_rows, widths, [heading in truncate for heading in headings], terminal_width)
     # Rich's table would give the same lines, but takes 20 times as long.
-    return [_COLUMN_GAP.join(map(set_cell_size, cells, widths)).rstrip() for cells in text_rows]
+    return [_COLUMN_GAP.join(map(set_cell_size, cells, widths, strict=True)).rstrip() for cells in text_rows]
 
 
 def _fit_table(
@@ -182,9 +184,6 @@ def _fit_table(
     Text is shortened first, so that IDs stay on one line and can be copied. If that is not enough, the longest IDs are
     folded. If even that is not enough, they stay whole, and the terminal wraps the lines.
     """
-    # Deferred: most tables fit.
-    from rich import console, table, text
-
     min_widths = [min(width, max(len(name), _MIN_COLUMN_WIDTH)) for name, width in zip(rows[0], widths, strict=True)]
     id_indexes = [index for index in sorted(range(len(widths)), key=widths.__getitem__) if not is_truncatable[index]]
     for index in id_indexes:
@@ -194,23 +193,21 @@ def _fit_table(
     is_folding = any(min_widths[index] < widths[index] for index in id_indexes)
     # Rich narrows the widest of the columns that may wrap.
     columns = [
-        table.Column(no_wrap=True, max_width=minimum)
-        if minimum == width or (is_text and is_folding)
-        else table.Column()
+        Column(no_wrap=True, max_width=minimum) if minimum == width or (is_text and is_folding) else Column()
         for minimum, width, is_text in zip(min_widths, widths, is_truncatable, strict=True)
     ]
-    grid = table.Table.grid(*columns, padding=(0, len(_COLUMN_GAP), 0, 0))
+    grid = RichTable.grid(*columns, padding=(0, len(_COLUMN_GAP), 0, 0))
     for cells in rows:
         # Rich would interpret markup and emoji codes in a plain string.
         grid.add_row(
             *(
-                text.Text(cell, no_wrap=is_text, overflow="ellipsis" if is_text else "fold")
+                Text(cell, no_wrap=is_text, overflow="ellipsis" if is_text else "fold")
                 for cell, is_text in zip(cells, is_truncatable, strict=True)
             )
         )
     # On a very narrow terminal, let the lines overflow. Rich would omit the columns for which there is no room.
     width = max(terminal_width, _add_up_widths(min_widths))
-    lines = console.Console(width=width, force_terminal=False).render_lines(grid, pad=False)
+    lines = Console(width=width, force_terminal=False).render_lines(grid, pad=False)
     return ["".join(segment.text for segment in line).rstrip() for line in lines]
 
 

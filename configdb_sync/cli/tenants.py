@@ -1,7 +1,5 @@
 """The ``tenant`` commands."""
 
-from __future__ import annotations
-
 import functools
 import shlex
 import textwrap
@@ -19,7 +17,7 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.wording import format_count, sanitize_line
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
-from configdb_sync.cli.formats import F, output_option, show_json
+from configdb_sync.cli.formats import output_option, show_json
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
 from configdb_sync.cli.output import show_error, show_message, show_note
@@ -104,7 +102,7 @@ def tenant_group() -> None:
     """
 
 
-def _with_tenants(function: F, *, needs_state: bool = True) -> F:
+def _with_tenants[F: Callable[..., Any]](function: F, *, needs_state: bool = True) -> F:
     """Add the connection options, and pass ``Workspace.tenants`` as the first argument."""
 
     @with_session(*CONNECTION_SETTINGS, needs_state=needs_state)
@@ -123,14 +121,14 @@ def _get_single_value(_context: click.Context, _option: click.Parameter, values:
     return values[0] if values else None
 
 
-def _env_option(help_text: str) -> Callable[[F], F]:
+def _env_option[F: Callable[..., Any]](help_text: str) -> Callable[[F], F]:
     id_type = click.IntRange(0, MAX_ENVIRONMENT_ID)
     return target_option(
         "--env", "environment", type=id_type, multiple=True, callback=_get_single_value, metavar="N", help=help_text
     )
 
 
-def _data_sources_option(help_text: str) -> Callable[[F], F]:
+def _data_sources_option[F: Callable[..., Any]](help_text: str) -> Callable[[F], F]:
     return target_option("--data-source", "-r", "data_sources", multiple=True, metavar="NAME", help=help_text)
 
 

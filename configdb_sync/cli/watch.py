@@ -1,7 +1,5 @@
 """``configdb-sync watch``: check environments once or at an interval, and print the findings."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, replace

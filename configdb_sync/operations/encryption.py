@@ -1,7 +1,5 @@
 """Manage the key file and the encryption of the databases."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager

@@ -3,8 +3,6 @@
 It routes, authenticates, authorizes and meters each request.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace

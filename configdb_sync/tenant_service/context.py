@@ -1,7 +1,5 @@
 """The limits and dependencies that are shared by all requests to an endpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol

@@ -4,8 +4,6 @@ The handlers look up the URL path in the tenant registry, and read documents by 
 stored there. This ensures that users can read only the data sources that their tenant owns.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from configdb_sync.api.service import ServiceApi

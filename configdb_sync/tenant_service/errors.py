@@ -1,7 +1,5 @@
 """Translate domain errors into HTTP errors for all request handlers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple

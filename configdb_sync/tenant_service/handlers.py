@@ -3,8 +3,6 @@
 Handlers let domain errors propagate; the application translates them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import nullcontext
 from typing import Any

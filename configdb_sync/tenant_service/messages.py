@@ -1,7 +1,5 @@
 """Read request bodies and build responses for the handlers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

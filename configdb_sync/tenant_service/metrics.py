@@ -4,8 +4,6 @@ The number of distinct ``tenant`` labels is limited. Tenants beyond the limit ar
 assigned on a tenant's first successful request, so that requests for nonexistent tenants cannot exhaust the limit.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """Render an XML document that lists the resources that would be moved to another tenant."""
 
-from __future__ import annotations
-
 import re
 from xml.etree import ElementTree as ET
 

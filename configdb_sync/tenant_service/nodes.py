@@ -1,7 +1,5 @@
 """The request handler that lists an environment's nodes with the values that Puppet reads."""
 
-from __future__ import annotations
-
 from typing import Annotated
 from urllib.parse import urlencode
 

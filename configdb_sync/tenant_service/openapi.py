@@ -1,7 +1,5 @@
 """Generate the OpenAPI document from the routes and their types."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import types

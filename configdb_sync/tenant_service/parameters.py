@@ -4,12 +4,10 @@ The query types are also used to generate the OpenAPI document. Types that are n
 in ``tenants.parameters`` and ``operations.status.parameters``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -74,7 +72,6 @@ class SignInQuery(Query, frozen=True, kw_only=True):
     next: str = ""
 
 
-QueryT = TypeVar("QueryT", bound=Query)
 _INTEGER = re.compile("[0-9]{1,1000}")
 _INTEGER_TYPES = (Limit | None, NumberMarker | None)
 _BOOLEANS = {"true": True, "false": False, "True": True, "False": False}
@@ -82,7 +79,7 @@ _BOOLEANS = {"true": True, "false": False, "True": True, "False": False}
 _CHOICES: dict[object, list[str]] = {bool: ["true", "false"], MergeStrategy | None: list(MergeStrategy)}
 
 
-def convert_query(parameters: Mapping[str, Any], query_type: type[QueryT]) -> QueryT:
+def convert_query[QueryT: Query](parameters: Mapping[str, Any], query_type: type[QueryT]) -> QueryT:
     """Validate and convert decoded query parameters. Raises ``HTTPError`` 400."""
     # msgspec's lax mode would also convert the text "null", which is a valid status and a valid tenant ID, to None.
     types_by_name = _get_field_types(query_type)

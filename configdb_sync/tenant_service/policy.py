@@ -1,7 +1,5 @@
 """List the routes that each policy rule protects, and authenticate users by tenant token."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field

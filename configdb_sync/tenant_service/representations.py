@@ -1,7 +1,5 @@
 """The request and response bodies of the tenant API, and their ETags."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 from wsgiref.handlers import format_date_time
 
@@ -309,7 +307,7 @@ def build_audit_page(tenant_id: str | None, page: Page[TenantAuditEntry], limit:
     """Return a page of a tenant's audit trail, or of the entire audit trail if ``tenant_id`` is None."""
     url = "/audit" if tenant_id is None else f"{build_url(ResourcePath(tenant_id))}/audit"
     entries = [
-        AuditItem(**msgspec.structs.asdict(entry) | {"time": format_timestamp(entry.time)}) for entry in page.items
+        AuditItem(**{**msgspec.structs.asdict(entry), "time": format_timestamp(entry.time)}) for entry in page.items
     ]
     return AuditPage(entries=entries, entries_next=build_next_url(url, page.marker, limit=limit))
 

@@ -1,7 +1,5 @@
 """The route table. Dispatch, authorization, the policy sample, OpenAPI and WADL all derive from it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from configdb_sync.operations.status.parameters import (

@@ -1,10 +1,8 @@
 """The route type, URL matching, and the request object that handlers receive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic
+from typing import Any
 
 from werkzeug.exceptions import NotFound
 from werkzeug.routing import BaseConverter, Map, Rule, ValidationError
@@ -15,7 +13,6 @@ from configdb_sync.infrastructure.web.requests import Environ, Preconditions
 from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
-from configdb_sync.tenant_service.parameters import QueryT
 from configdb_sync.tenants import paths
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
@@ -194,7 +191,7 @@ def _to_werkzeug_rule(template: str) -> str:
 
 
 @dataclass(frozen=True)
-class Request(Generic[QueryT]):
+class Request[QueryT: Query]:
     """An authorized request with a valid query, as a handler receives it."""
 
     id: str

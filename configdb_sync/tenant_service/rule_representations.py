@@ -1,7 +1,5 @@
 """The request and response bodies of the rules routes. Secrets in the responses are masked."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

@@ -3,8 +3,6 @@
 A write is ``override apply --prune`` with the entries from the request body.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Run the tenant service, with checks before and after it starts listening."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Assemble the tenant service from a session and its options, and run it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass, replace

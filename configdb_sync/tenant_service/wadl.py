@@ -1,7 +1,5 @@
 """Convert the OpenAPI document to WADL."""
 
-from __future__ import annotations
-
 from xml.etree import ElementTree as ET
 
 from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH

@@ -1,7 +1,5 @@
 """Errors of the tenant registry. ``tenant_service.errors`` maps them to HTTP responses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, StateError

@@ -4,8 +4,6 @@ Most functions here run inside a ``RegistryTransaction``. ``Registry`` exposes t
 transaction.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections import defaultdict

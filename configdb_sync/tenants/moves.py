@@ -4,8 +4,6 @@ A *holding* is the set of data sources that one tenant owns in one environment. 
 that the tenant API can redirect the old URLs.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Each registry change that affects ConfigDB adds an entry to the *outbox*, which 
 entries are applied in order, by one process at a time.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -3,8 +3,6 @@
 New data sources are assigned to the environment's *home tenant*.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace

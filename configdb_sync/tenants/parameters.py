@@ -1,7 +1,5 @@
 """Types for the tenant API's filtering and pagination parameters."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Annotated
 

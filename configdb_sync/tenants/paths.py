@@ -3,8 +3,6 @@
 Names are never normalized, case-folded or trimmed.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 

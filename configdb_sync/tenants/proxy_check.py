@@ -3,8 +3,6 @@
 The test requests do not need a token. They cannot change any data, even if a proxy rewrites them.
 """
 
-from __future__ import annotations
-
 import http.client
 import ssl
 from contextlib import closing

@@ -4,13 +4,11 @@ Pagination uses markers instead of offsets. A marker identifies the last item on
 that item has been deleted.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import sqlalchemy as sa
 from sqlalchemy import Connection, Row, Select
@@ -44,18 +42,16 @@ from configdb_sync.tenants.rows import (
     require_undeleted_tenant,
 )
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True)
-class Page(Generic[T]):
+class Page[T]:
     """One page of a list. Use ``marker`` to fetch the next page. On the last page, ``marker`` is None."""
 
     items: Sequence[T]
     marker: str | None = None
 
 
-def build_page(items: Sequence[T], limit: int, get_marker: Callable[[T], str]) -> Page[T]:
+def build_page[T](items: Sequence[T], limit: int, get_marker: Callable[[T], str]) -> Page[T]:
     """Return a page with the first ``limit`` items.
 
     The caller should fetch more than ``limit`` items, because an extra item indicates that there is a next page.
@@ -63,7 +59,7 @@ def build_page(items: Sequence[T], limit: int, get_marker: Callable[[T], str]) -
     return Page(items[:limit], get_marker(items[limit - 1]) if len(items) > limit else None)
 
 
-def _fetch_page(
+def _fetch_page[T](
     connection: Connection,
     statement: Select[Any],
     limit: int,

@@ -8,8 +8,6 @@ the definition moved into it. The definition therefore never leaves the environm
 times. All steps are idempotent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime

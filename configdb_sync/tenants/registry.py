@@ -4,10 +4,8 @@
 Each method that writes takes a ``ChangeInfo`` as its first argument and runs in one transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 from sqlalchemy import Connection
 
@@ -20,11 +18,8 @@ from configdb_sync.tenants.moves import DataRevisions, MovePreview
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import ChangeInfo, RegistryTransaction
 
-T = TypeVar("T")
-P = ParamSpec("P")
 
-
-def _wrap_transaction(
+def _wrap_transaction[**P, T](
     function: Callable[Concatenate[RegistryTransaction, P], T], failpoint: str | None = None
 ) -> Callable[Concatenate[Registry, ChangeInfo, P], T]:
     """Return a method that runs ``function`` in a transaction, and hits ``failpoint`` after the commit."""
@@ -38,7 +33,7 @@ def _wrap_transaction(
     return method
 
 
-def _wrap_query(function: Callable[Concatenate[Connection, P], T]) -> Callable[Concatenate[Registry, P], T]:
+def _wrap_query[**P, T](function: Callable[Concatenate[Connection, P], T]) -> Callable[Concatenate[Registry, P], T]:
     """Return a method that calls ``function`` with a connection."""
 
     def method(registry: Registry, /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -61,11 +56,11 @@ class Registry:
         """Release the database connections."""
         self.database.close()
 
-    def read(self, operation: Callable[[Connection], T]) -> T:
+    def read[T](self, operation: Callable[[Connection], T]) -> T:
         """Run ``operation`` outside a transaction and return its result."""
         return self.database.read(operation)
 
-    def write(self, change: ChangeInfo, operation: Callable[[RegistryTransaction], T]) -> T:
+    def write[T](self, change: ChangeInfo, operation: Callable[[RegistryTransaction], T]) -> T:
         """Run ``operation`` in a transaction and return its result. It is retried after a conflict."""
         return self.database.write(
             lambda connection: operation(RegistryTransaction(self.database, connection, change)), retry_on_conflict=True

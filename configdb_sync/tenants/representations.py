@@ -1,7 +1,5 @@
 """The JSON representations that are used by both the tenant API and the status reports."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """The values that ``Workspace.tenants`` returns. The ``tenant`` commands print them as JSON."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

@@ -5,8 +5,6 @@ owns in one environment. Every row stores a status. The status of a tenant or ho
 sources.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections import defaultdict
@@ -290,7 +288,7 @@ def _select_worse_holdings(tenant_number: int, status: Status | None) -> sa.Sele
 
 
 @cache_statement
-def _select_details(owner_number: int, *, is_tenant: bool) -> sa.Select[Any]:
+def _select_details(owner_number: int, *, is_tenant: bool) -> sa.Select[int, str, str]:
     urgency = sa.case((RESOURCES.c.status == Status.ERROR, 0), (RESOURCES.c.status == Status.BUILD, 1), else_=2)
     return (
         sa.select(RESOURCES.c.environment, RESOURCES.c.name, RESOURCES.c.status_details)

@@ -1,7 +1,5 @@
 """The status of tenants, environments and data sources, and the rules for aggregating it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Poll the status drivers in order, with throttling and deadlines, and store any status changes."""
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import threading

@@ -7,8 +7,6 @@ Drivers run as trusted code in the tenant service's process. Each call has a tim
 a driver failure.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import stat
@@ -23,7 +21,7 @@ from dataclasses import dataclass, replace
 from functools import cache, partial
 from importlib.metadata import entry_points
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from cachetools import TTLCache
 from sqlalchemy import Connection
@@ -53,8 +51,6 @@ MAX_CONCURRENT_POLLS = 4
 _LOAD_SECONDS = 30.0
 _DEFINITION_CACHE_SECONDS = 5.0
 _MAX_CACHED_ENVIRONMENTS = 1000
-
-Result = TypeVar("Result")
 
 
 @dataclass(frozen=True)
@@ -373,7 +369,7 @@ class GuardedDriver:
         return list(results), failure
 
 
-def _start_thread(function: Callable[[], Result]) -> Future[Result]:
+def _start_thread[Result](function: Callable[[], Result]) -> Future[Result]:
     """Call a function in a daemon thread. An executor's thread would keep the process alive if a driver hangs."""
     future: Future[Result] = Future()
 

@@ -4,8 +4,6 @@ A sync creates the environment's home tenant if necessary, assigns new data sour
 status of each data source.
 """
 
-from __future__ import annotations
-
 import shlex
 import threading
 from collections.abc import Callable, Mapping

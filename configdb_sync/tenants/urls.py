@@ -1,7 +1,5 @@
 """Build the percent-encoded URLs of the tenant API."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from configdb_sync.basics.common.urls import percent_encode

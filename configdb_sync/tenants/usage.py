@@ -1,7 +1,5 @@
 """The usage log: one line of JSON per request, summed by tenant for charge-back."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re
@@ -160,7 +158,7 @@ def summarize_usage(
             try:
                 formats.USAGE_LOG.check_version(msgspec.json.decode(line, type=_UsageHeader).version, description)
                 entry = msgspec.json.decode(line, type=UsageEntry)
-            except (msgspec.DecodeError, UnicodeError, RecursionError):
+            except msgspec.DecodeError, UnicodeError, RecursionError:
                 invalid_lines += 1
                 continue
             if (start is None or start <= entry.time) and (end is None or entry.time < end):

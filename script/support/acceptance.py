@@ -4,8 +4,6 @@ This module does not import configdb-sync, so that a bug in the package cannot a
 API, and runs the ``configdb-sync`` and ``mco`` commands on the master. The Hiera files are parsed by Ruby on each node.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -89,7 +87,7 @@ def list_reported_problems(output: str) -> list[str]:
     """Return the problem messages in a JSON report from ``deploy``, or an empty list for any other output."""
     try:
         return [str(problem["message"]) for problem in json.loads(output)["problems"]]
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return []
 
 
@@ -138,7 +136,7 @@ class Master:
         try:
             (reply,) = json.loads(output)
             return str(reply["data"]["stdout"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise CheckError(f"cannot run {arguments[0]} on node {node['id']}; check `mco ping`") from None
 
     def read_files(self, node: JSONObject) -> dict[str, JSONObject]:
@@ -146,7 +144,7 @@ class Master:
         output = self.run_on_node(node, "ruby", "-ryaml", "-rjson", "-e", "; ".join(_DUMP_FILES.strip().splitlines()))
         try:
             return dict(json.loads(output))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise CheckError(f"cannot read /etc/hiera on node {node['id']}; check its files") from None
 
     def read_nova_option(self, node: JSONObject, option: str) -> list[str]:
@@ -169,7 +167,7 @@ class Master:
             started_at = booted_at + int(facts["start_ticks"]) / int(facts["ticks_per_second"])
             if started_at < float(facts["changed_at"]):
                 yield f"{SERVICE} was started before {NOVA_CONFIG} last changed"
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             yield f"cannot tell whether {SERVICE} was started after {NOVA_CONFIG} last changed"
 
     def read_effective_data(self, node: JSONObject, data_source: str) -> JSONObject:

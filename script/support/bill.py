@@ -1,7 +1,5 @@
 """Write the plugin's bill of materials (CycloneDX) and collect the license texts of everything that it bundles."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Build the plugin's RPM with fuel-plugin-builder from a staged copy of its files, and check the result."""
 
-from __future__ import annotations
-
 import argparse
 import atexit
 import hashlib

@@ -1,7 +1,5 @@
 """Install MkDocs into ``.cache`` and run it. It is kept out of ``.venv``, because only the site needs it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Install the plugin's build dependencies on demand, because ``pre_build_hook`` may run outside ``.venv``."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Show a sync, an override over HTTP, a tenant and its status, on a temporary copy of some node directories."""
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import json

@@ -3,8 +3,6 @@
 Usage: ``fpb.py --check|--build DIR [--debug]``. The builder is downloaded once and verified against ``fpb.txt``.
 """
 
-from __future__ import annotations
-
 import builtins
 import logging
 import os

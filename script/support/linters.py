@@ -1,7 +1,5 @@
 """Run all linters in parallel, and exit with 1 if any of them fails. Standard library only."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

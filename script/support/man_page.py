@@ -1,7 +1,5 @@
 """Generate the man page configdb-sync(1) and the bash completion script from the commands."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ libraries are the manylinux2014 wheels of ``requirements.txt`` for that version.
 ``licenses/`` holds the license texts. ``share/`` gets the man page and the bash completion.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Install the programs that the selected tests need, then run pytest and the linters. Standard library only."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import subprocess

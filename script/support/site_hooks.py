@@ -3,8 +3,6 @@
 The site has the same layout as the repository, so a relative link means the same in both and is never rewritten.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

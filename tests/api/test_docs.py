@@ -1,7 +1,5 @@
 """The examples of ``docs/reference/python-api.md`` run as printed."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

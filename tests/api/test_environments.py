@@ -1,7 +1,5 @@
 """The API finds environments without being told their IDs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A result of the Python API cannot be mistaken for the value or the success that it reports."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing

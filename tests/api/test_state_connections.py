@@ -1,7 +1,5 @@
 """The steps of a command share the connections to the state database, and the last one closes them."""
 
-from __future__ import annotations
-
 import copy
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The Python API: settings, runs, and the default environment and source."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The floor of a sync sends the recorded requests, and fails if the server treats them differently."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The figures of a measured command are its own."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the output and exit code of ``script/bench``."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

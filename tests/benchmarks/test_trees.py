@@ -1,7 +1,5 @@
 """The generated environments resemble real ones in size and content."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A ConfigDB with one environment, for the tests of the command line."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Files named in the settings are checked before any connection is attempted."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """No command, page or result object shows a secret, whatever its form, unless asked to."""
 
-from __future__ import annotations
-
 import html
 import re
 import shlex

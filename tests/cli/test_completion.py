@@ -1,7 +1,5 @@
 """Shell completion offers commands, options and their fixed choices."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

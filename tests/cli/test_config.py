@@ -1,7 +1,5 @@
 """``config get``, ``set``, ``del``, ``override`` and ``rm-override`` on an embedded ConfigDB."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``doctor`` shows every setting with its origin and checks each system, without revealing secrets."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

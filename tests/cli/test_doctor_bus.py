@@ -1,7 +1,5 @@
 """``doctor`` with a real broker, real MCollective nodes and simulated ones."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

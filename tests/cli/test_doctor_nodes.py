@@ -1,7 +1,5 @@
 """Which nodes ``doctor`` contacts and what it reports about each, on a simulated bus."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The versions of a document, which the embedded ConfigDB keeps and tuning-box does not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``admin dump`` and ``admin load``, also between different servers."""
 
-from __future__ import annotations
-
 import json
 import stat
 from pathlib import Path

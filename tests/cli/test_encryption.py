@@ -1,7 +1,5 @@
 """``admin encryption``, and the other commands with encrypted databases."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -4,8 +4,6 @@ A case consists of a shell command line, its exit code, and three parts of its e
 that contains ``FILES`` and the example cloud.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 import shlex

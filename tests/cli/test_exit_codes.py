@@ -1,7 +1,5 @@
 """Each kind of mistake has the same exit code in every command, and is named on standard error."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

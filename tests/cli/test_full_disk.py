@@ -1,7 +1,5 @@
 """On a full disk, commands and servers name that cause, and work again once there is space."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

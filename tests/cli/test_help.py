@@ -1,7 +1,5 @@
 """Every command has complete, consistently ordered help with a valid example."""
 
-from __future__ import annotations
-
 import shlex
 
 import click

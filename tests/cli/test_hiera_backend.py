@@ -1,7 +1,5 @@
 """Which nodes ``admin hiera-backend remove`` works on."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """A mistyped ``--state`` is an error, except for the commands that may start a new state."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

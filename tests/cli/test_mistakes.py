@@ -1,7 +1,5 @@
 """A first guess either works, or its error leads to the fix without repeating a secret."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

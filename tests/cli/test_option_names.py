@@ -1,7 +1,5 @@
 """An option means the same in every command."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import click

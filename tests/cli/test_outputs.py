@@ -1,7 +1,5 @@
 """JSON output matches its generated schema, and tables fit 80 columns."""
 
-from __future__ import annotations
-
 import csv
 import json
 import shlex

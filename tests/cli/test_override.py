@@ -1,7 +1,5 @@
 """``override set``, ``unset`` and ``list``."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

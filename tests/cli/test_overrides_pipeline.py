@@ -1,7 +1,5 @@
 """The GitLab pipeline in docs/how-to/version-control.md, run against a real repository and server."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

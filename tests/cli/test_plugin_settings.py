@@ -1,7 +1,5 @@
 """On a Fuel master, commands use the plugin's settings and show where each came from."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any, NamedTuple

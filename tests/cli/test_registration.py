@@ -1,7 +1,5 @@
 """``admin keystone register`` against a real Keystone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

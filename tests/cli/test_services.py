@@ -1,7 +1,5 @@
 """``admin services`` makes systemd match the settings file, and changes nothing else."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

@@ -1,7 +1,5 @@
 """``configdb-sync status``: the table, JSON, the single-file page and the summary, without a running service."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import stat

@@ -1,7 +1,5 @@
 """Closed, full and broken standard streams, and arguments that are not valid UTF-8."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -5,8 +5,6 @@ replaced with values from the example cloud. A suggestion with a new kind of pla
 ``PLACEHOLDERS``.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Lists as tables, CSV, JSON and YAML, with a choice of columns."""
 
-from __future__ import annotations
-
 import csv
 import io
 from datetime import UTC, datetime

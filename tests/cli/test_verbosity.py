@@ -1,7 +1,5 @@
 """What is printed to standard error, and in which colors: --quiet, --debug, NO_COLOR and PYTHONUNBUFFERED."""
 
-from __future__ import annotations
-
 import io
 import logging
 import os

@@ -1,7 +1,5 @@
 """The watchdog ends a hung process after printing the report, and leaves a process that finishes in time alone."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.cli.execution import CLEANUP_TIMEOUT_SECONDS, Watchdog

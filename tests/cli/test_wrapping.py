@@ -1,7 +1,5 @@
 """Messages are wrapped on a terminal, and stay on one line elsewhere."""
 
-from __future__ import annotations
-
 import io
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every command in the documentation runs as printed."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

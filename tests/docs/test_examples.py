@@ -1,7 +1,5 @@
 """The example cloud, and the keys that documents and help use as examples, are those of real Fuel nodes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests for the parser of the commands in documents."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.documents import Command, find_missing_line, parse_commands

@@ -1,7 +1,5 @@
 """The site builds in strict mode, which checks every link and anchor, and that the index lists every page."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

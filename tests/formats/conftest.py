@@ -1,7 +1,5 @@
 """A state with the present formats, in the form of a frozen one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

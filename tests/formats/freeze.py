@@ -1,7 +1,5 @@
 """Add a generation of the frozen state. Run ``script/freeze-state``."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

@@ -14,8 +14,6 @@ on the three nodes of the ``fuel`` fixture. ``record_situations`` writes it. Bes
 ``next-sync.json``: the files that the same release's next sync changed, with their new values.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Use every feature that stores something on two nodes of the example cloud, and freeze the result."""
 
-from __future__ import annotations
-
 import base64
 import getpass
 import json

@@ -4,8 +4,6 @@ A shape is a sorted list of lines. They come from two sides, because neither is 
 declares, and the data that the scenario has stored.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

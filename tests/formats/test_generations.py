@@ -1,7 +1,5 @@
 """The frozen states still work, and no format changes without a new version."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Data that a newer version wrote is refused, and is neither overwritten nor treated as empty."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 import tarfile

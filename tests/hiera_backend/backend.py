@@ -1,7 +1,5 @@
 """Helpers that run the backend's Ruby code, either directly or inside Hiera 3 and Puppet."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import json

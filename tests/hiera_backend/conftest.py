@@ -1,7 +1,5 @@
 """Fixtures for the Hiera backend tests: Ruby processes, a ConfigDB server and a Fuel node."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator

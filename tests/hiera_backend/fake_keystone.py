@@ -1,7 +1,5 @@
 """A fake Keystone that supports password logins with v3 and v2.0, and tokens that expire or are revoked."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -1,7 +1,5 @@
 """A Fuel node's files in a directory, on which the tests run the ``hiera_backend`` script."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A simulated node that looks up hierarchy levels through the Ruby driver."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -4,8 +4,6 @@ Ubuntu 16.04 has Ruby 2.3, which is also the oldest on conda-forge. To test with
 Ubuntu 14.04, set ``CONFIGDB_SYNC_NODE_RUBY`` to its installation prefix.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import platform

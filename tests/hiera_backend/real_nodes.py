@@ -1,7 +1,5 @@
 """The nodes of the real environments, with Hiera configurations that read either their files or ConfigDB."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An in-process ConfigDB server that records its requests and can simulate an outage."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The backend's documentation lists every setting, and its examples work."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

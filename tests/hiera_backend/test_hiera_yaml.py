@@ -1,7 +1,5 @@
 """Adding the backend to a node's hiera.yaml only inserts text, and can be reverted exactly."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from hypothesis import given, settings

@@ -1,7 +1,5 @@
 """The backend gets Keystone tokens by password, caches them, and renews them when necessary."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

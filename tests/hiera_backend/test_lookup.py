@@ -1,7 +1,5 @@
 """The backend fetches each data source once, caches it for the TTL, and then revalidates it."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Fuel 9 nodes have Ruby 1.9.3, Puppet 3 and Hiera 1, which the tests cannot install."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """When ConfigDB is unavailable or sends invalid responses, lookups use cached data or fail clearly."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

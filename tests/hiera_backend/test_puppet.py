@@ -1,7 +1,5 @@
 """The backend works in ``puppet apply``, with version 3 and 5 of hiera.yaml, and in the ``hiera`` command."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 The tests cover Hiera 3 and Hiera 5, with the embedded server and with tuning-box 0.1.0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The backend on nodes whose files were written by Fuel itself."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

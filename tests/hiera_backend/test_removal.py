@@ -1,7 +1,5 @@
 """``admin hiera-backend remove`` leaves no code, password or data on nodes, without a deployment."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The settings file must be private, and errors name the invalid setting without its value."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

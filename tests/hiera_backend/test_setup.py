@@ -1,7 +1,5 @@
 """The plugin's tasks install the backend on a node and remove it completely."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

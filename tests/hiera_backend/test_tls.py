@@ -1,7 +1,5 @@
 """The server's certificate is verified against the configured CA and the host name."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The Ruby backend restores types and names data sources exactly as the Python package does."""
 
-from __future__ import annotations
-
 import json
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """The kinds of caller, and the Keystone accounts that they stand for."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

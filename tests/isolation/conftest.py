@@ -1,7 +1,5 @@
 """A state with two tenants."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

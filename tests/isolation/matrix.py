@@ -4,8 +4,6 @@ The requests come from the route tables. The expected access is derived from the
 that a route declares, so a route with the wrong rule fails.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import itertools

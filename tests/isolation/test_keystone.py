@@ -1,7 +1,5 @@
 """Tenant isolation with a real Keystone that is set up like a Fuel master's."""
 
-from __future__ import annotations
-
 import functools
 import os
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A purged tenant's credentials never work again, and a new tenant with its ID inherits nothing."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import closing
 from dataclasses import replace

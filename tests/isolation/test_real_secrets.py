@@ -4,8 +4,6 @@ The names below come from reading every distinct key of that data together with 
 of the masker, so do not derive them from its patterns. When data of another release is added, read its new keys too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

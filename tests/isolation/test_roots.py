@@ -1,7 +1,5 @@
 """The URLs that a new user tries first lead to the API's description, and reveal nothing without a token."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every route of both services against every kind of caller. ``test_keystone`` confirms the kinds."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Nothing that a tenant can request gives a secret away, unless the policy grants it."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import closing

@@ -3,8 +3,6 @@
 The options are described in ``script/lab`` itself, so that ``--help`` works before anything is installed.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """A private RabbitMQ with plain and TLS STOMP listeners, and Fuel's vhost, user and two exchanges."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A private certificate authority for tests, built on the ``openssl`` command."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path

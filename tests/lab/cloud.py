@@ -4,8 +4,6 @@ Each node is a ``Container``, so its ``/etc`` exists only in memory, and the ker
 ends. The master is a directory with a settings file, a state and a few commands.
 """
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The nodes of ``examples/small-cloud`` in containers, with a simulation of the tasks that Fuel runs on them."""
 
-from __future__ import annotations
-
 import configparser
 import io
 import shlex

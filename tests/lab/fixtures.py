@@ -1,7 +1,5 @@
 """Fixtures for a laboratory that is shared by the whole test session and started on first use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

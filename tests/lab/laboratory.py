@@ -1,7 +1,5 @@
 """Starts and stops a broker together with its nodes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

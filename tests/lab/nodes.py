@@ -1,7 +1,5 @@
 """Laboratory nodes. Each is an MCollective daemon in a mount namespace with private directories."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Manages the laboratory's child processes. No other process is ever signaled."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -4,8 +4,6 @@ A bus timeout must be long enough for the working nodes to reply on a busy machi
 the timeout would only be idle time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """``script/lab`` runs a working cloud, shows it in a tour, and leaves the machine as it was."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The RPC client against a real RabbitMQ and real MCollective daemons."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import logging

@@ -1,7 +1,5 @@
 """``script/lab --tour``: runs the main commands on the lab's cloud, and checks their effect on the nodes."""
 
-from __future__ import annotations
-
 import secrets
 import subprocess
 from collections.abc import Iterator, Sequence

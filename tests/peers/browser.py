@@ -1,7 +1,5 @@
 """Headless Chromium driven by Selenium, and axe-core for accessibility checks."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import functools
@@ -40,7 +38,7 @@ def get_skip_reason() -> str | None:
             return f"{name} is not installed"
     try:
         subprocess.run(["chromium", "--version"], check=True, capture_output=True, timeout=TIMEOUT_SECONDS)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return "chromium cannot be started"
     return None
 

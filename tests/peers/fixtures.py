@@ -1,7 +1,5 @@
 """Peers that are started on first use and shared by many tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

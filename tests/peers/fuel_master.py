@@ -5,8 +5,6 @@ advertise URLs that clients must not use. As on a real master, requests to Keyst
 requests are rejected.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import subprocess

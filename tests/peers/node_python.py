@@ -1,7 +1,5 @@
 """Installs what a Fuel 9 node has for the node programs: Python 2.7 with Mitaka's oslo.config."""
 
-from __future__ import annotations
-
 import fcntl
 import platform
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A temporary PostgreSQL cluster that listens only on a Unix socket in its own directory."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pwd

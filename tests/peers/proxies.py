@@ -1,7 +1,5 @@
 """Run nginx or HAProxy with the configuration from the documentation, on other ports and paths."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

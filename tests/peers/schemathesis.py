@@ -1,7 +1,5 @@
 """Install schemathesis from PyPI into its own virtual environment."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.peers import virtualenvs

@@ -1,7 +1,5 @@
 """A loopback server that responds to each request with the next script, even if that is not valid HTTP."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import socket

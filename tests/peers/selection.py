@@ -17,8 +17,6 @@ A test that is marked ``long`` runs only with ``--long``. So do the cases of a p
 marker leaves out.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Generator, Iterable, Iterator

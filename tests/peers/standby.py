@@ -1,7 +1,5 @@
 """A PostgreSQL primary with a synchronous standby, on one machine."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Installs the unmodified fuel-plugin-builder on Python 2.7, as Fuel's plugin guide does."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Virtual environments below ``.cache`` for peers from PyPI, created on first use."""
 
-from __future__ import annotations
-
 import fcntl
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Calls simulated nodes directly, without a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Simulated nodes on a real broker, and how the client handles each injected fault."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import random

@@ -1,7 +1,5 @@
 """Compares the simulator's implementation of the node scripts with a real shell on the same tree."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Callable

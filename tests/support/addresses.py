@@ -1,7 +1,5 @@
 """Look up documents in ConfigDB by the name of their data source."""
 
-from __future__ import annotations
-
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient

@@ -1,7 +1,5 @@
 """Call the tenant service's admin endpoint in this process, and validate each response against OpenAPI."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Settings with a secret in every form that must be masked, and a way to look for them in a database."""
 
-from __future__ import annotations
-
 import base64
 import re
 import sqlite3

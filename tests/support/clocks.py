@@ -1,7 +1,5 @@
 """Clocks that tests control."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A small Fuel environment with a master, for tests of overrides."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterator, Sequence

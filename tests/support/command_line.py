@@ -1,7 +1,5 @@
 """Run the command line in-process, and record its exit code, its output and its requests to ConfigDB."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

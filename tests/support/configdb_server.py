@@ -1,7 +1,5 @@
 """An in-process client for the ConfigDB server, and the document URLs of the sample environment."""
 
-from __future__ import annotations
-
 import json as jsonlib
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -3,8 +3,6 @@
 ``tests/fuel/plugin/test_recorded_master.py`` compares this double with the output of real Nailguns.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 from collections.abc import Iterable, Mapping

@@ -5,8 +5,6 @@ are its output, in which ``...`` matches any text or lines. The comment ``<!-- n
 it, and ``<!-- 9 hours later -->`` advances the clock for its commands.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Access to the data of real Fuel environments, which is not part of the project and may be absent."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path, PurePosixPath

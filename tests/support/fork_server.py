@@ -5,8 +5,6 @@ itself is not forked, because it has threads and patches. A test that is about i
 interpreter must use ``subprocess`` instead.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import fcntl
@@ -81,7 +79,7 @@ class ForkedProcess:
             self._reports.settimeout(timeout)
             try:
                 self.returncode = self._read_report()
-            except (BlockingIOError, TimeoutError):
+            except BlockingIOError, TimeoutError:
                 raise subprocess.TimeoutExpired(self._arguments, timeout) from None
             self._reports.close()
         return self.returncode

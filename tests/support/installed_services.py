@@ -3,8 +3,6 @@
 To ask Mitaka's Nova instead of the small one, set ``TEST_NOVA_PYTHON`` to a Python 2.7 that has it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

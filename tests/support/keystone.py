@@ -4,8 +4,6 @@ Its errors use Keystone's own unspecific messages. Like Keystone behind the Fuel
 versions at a different URL, which clients must not follow.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Writes small Puppet module trees with task files."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -8,8 +8,6 @@ Tests can change the nodes and inject failures by modifying the object while it 
 deployments.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import functools

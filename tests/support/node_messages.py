@@ -1,7 +1,5 @@
 """The node's side of the MCollective protocol, for fake nodes: parses requests and builds replies."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

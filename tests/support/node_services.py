@@ -3,8 +3,6 @@
 ``tests/fuel/nodes`` runs the real scripts against the real supervisors.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Validate the JSON output of commands against the schema of their declared types."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Generate the JSON Schema of overrides files. A test compares it with the one that is shipped."""
 
-from __future__ import annotations
-
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import Json

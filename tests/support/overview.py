@@ -1,7 +1,5 @@
 """Check that every overview of a cloud is the sum of its nodes' own pages."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager

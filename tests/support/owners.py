@@ -1,7 +1,5 @@
 """A stand-in for the tenant registry."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 

@@ -1,7 +1,5 @@
 """Download a lock file's packages once, so that tests can install them without an index."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

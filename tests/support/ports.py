@@ -1,7 +1,5 @@
 """Loopback ports for test servers. Each worker of a parallel run has its own range."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import socket

@@ -1,7 +1,5 @@
 """Runs the command line in a subprocess, for tests that need a real process, such as those that kill it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal
@@ -11,14 +9,14 @@ import traceback
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import IO, TypeAlias
+from typing import IO
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.optional_steps import STRICT_VARIABLE
 from tests.support.fork_server import PIPE_BYTES, ForkedProcess
 
 TIMEOUT_SECONDS = 120
-Process: TypeAlias = subprocess.Popen[str] | ForkedProcess
+type Process = subprocess.Popen[str] | ForkedProcess
 # keystonemiddleware depends on webob, which imports the deprecated cgi module.
 WARNINGS_AS_ERRORS = """
 import warnings

@@ -1,7 +1,5 @@
 """A base class for fake buses that call nodes one at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

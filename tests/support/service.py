@@ -1,7 +1,5 @@
 """Runs ``serve configdb`` or ``serve tenants`` in a subprocess."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

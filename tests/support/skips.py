@@ -1,7 +1,5 @@
 """Count the skipped tests by reason, and fail in CI if ``tests/skips.txt`` does not allow a skip."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Collection, Sequence

@@ -3,8 +3,6 @@
 None of it applies to PostgreSQL or to subprocesses, which therefore still run the unpatched code.
 """
 
-from __future__ import annotations
-
 import functools
 import gc
 import os

@@ -1,7 +1,5 @@
 """Runs the Hypothesis state machines whose steps are whole commands, and therefore slow."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from hypothesis import HealthCheck, Phase, settings

@@ -1,7 +1,5 @@
 """Check that all views show the same status, and that it agrees with the states of the files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from functools import partial

@@ -1,7 +1,5 @@
 """URLs of the tenant API that only its clients build."""
 
-from __future__ import annotations
-
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import add_query, build_url
 

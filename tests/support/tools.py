@@ -1,7 +1,5 @@
 """The small programs that a test of either suite may use."""
 
-from __future__ import annotations
-
 import pytest
 from peers import TOOLS, ensure_tool
 

@@ -5,8 +5,6 @@ transaction advances right after the response to a request about transactions ha
 running.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import threading

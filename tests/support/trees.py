@@ -1,7 +1,5 @@
 """Create small node directories for tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 ASTUTE = """\

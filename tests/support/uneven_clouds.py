@@ -1,7 +1,5 @@
 """Nodes whose Hiera files and hierarchies differ, as they do in a cloud with other plugins and local history."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass, field
 from pathlib import Path

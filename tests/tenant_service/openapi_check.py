@@ -1,7 +1,5 @@
 """Validate every response that a test receives against the OpenAPI document."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from typing import Any

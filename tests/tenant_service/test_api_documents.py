@@ -1,7 +1,5 @@
 """The OpenAPI and WADL documents are valid, and agree with the service."""
 
-from __future__ import annotations
-
 import json
 import re
 import xml.etree.ElementTree as ET

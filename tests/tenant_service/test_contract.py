@@ -1,7 +1,5 @@
 """The contract of the tenant API, tested with raw requests to the running service."""
 
-from __future__ import annotations
-
 import itertools
 import socket
 import xml.etree.ElementTree as ET

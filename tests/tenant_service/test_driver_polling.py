@@ -1,7 +1,5 @@
 """When the running service polls a third-party status driver, and what it shows of the result."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from dataclasses import dataclass

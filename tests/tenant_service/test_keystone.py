@@ -1,7 +1,5 @@
 """Both endpoints with a real Keystone: roles, projects, forged headers, and revoked or expired tokens."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

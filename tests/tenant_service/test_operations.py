@@ -1,7 +1,5 @@
 """What operators rely on in a running service: metrics, logs, rate limits and the policy file."""
 
-from __future__ import annotations
-
 import json
 import logging
 import re

@@ -1,7 +1,5 @@
 """The policy: its defaults, the operator's file, and the validation of that file."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The service behind real nginx and HAProxy, configured as the documentation shows."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import re

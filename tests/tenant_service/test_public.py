@@ -1,7 +1,5 @@
 """The public endpoint: read-only, limited to the caller's tenant, and silent about all others."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Matching raw request targets to routes: valid IDs round-trip, and invalid ones never reach another tenant."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Fuzz both endpoints with schemathesis, using the OpenAPI documents that they serve."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The checks before the service listens, its self-check, and its shutdown."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

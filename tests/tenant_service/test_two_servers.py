@@ -1,7 +1,5 @@
 """Two servers with real HAProxy and PostgreSQL, set up as the services guide describes."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

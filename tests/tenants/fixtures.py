@@ -1,7 +1,5 @@
 """Fixtures for an empty tenant registry on SQLite and on PostgreSQL."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

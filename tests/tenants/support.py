@@ -1,7 +1,5 @@
 """Run the tenant service, and send it raw requests that an HTTP library would normalize."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import itertools

@@ -1,7 +1,5 @@
 """A state directory whose tenant registry and embedded ConfigDB agree with each other."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The ``tenant`` commands, and ``Workspace.tenants`` behind them."""
 
-from __future__ import annotations
-
 import hmac
 from datetime import UTC, datetime, timedelta
 

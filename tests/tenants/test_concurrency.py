@@ -1,7 +1,5 @@
 """Concurrent changes on both databases: one wins, and nothing is lost or duplicated."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The data in ConfigDB is part of the state that a conditional move checks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """A driver's status reaches the parents of a resource, and lasts only while the driver reports it."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import pytest

@@ -1,7 +1,5 @@
 """A state machine that compares the registry with a model of each resource's full history."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, field

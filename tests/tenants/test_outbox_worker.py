@@ -1,7 +1,5 @@
 """ConfigDB catches up with the registry, even after an outage or a SIGKILL at any step."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from pathlib import Path

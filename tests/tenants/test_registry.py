@@ -1,7 +1,5 @@
 """The registry's tables and queries, on both databases."""
 
-from __future__ import annotations
-
 import pytest
 import sqlalchemy as sa
 

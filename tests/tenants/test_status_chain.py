@@ -1,7 +1,5 @@
 """Status: aggregation, the order of drivers, throttling, and drivers that fail or hang."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Third-party status drivers: the documented example works, and failures are reported."""
 
-from __future__ import annotations
-
 import logging
 import re
 import sys

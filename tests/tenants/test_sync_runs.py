@@ -1,7 +1,5 @@
 """How sync runs use the registry: owners, status, and the data sources of deleted tenants."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 from collections.abc import Iterator

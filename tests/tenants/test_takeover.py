@@ -1,7 +1,5 @@
 """Taking over from an older plugin: the data in ConfigDB is kept, and conflicts are left to the operator."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

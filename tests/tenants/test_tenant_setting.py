@@ -1,7 +1,5 @@
 """Naming a tenant for an environment that has another owner is never ignored silently."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import closing

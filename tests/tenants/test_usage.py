@@ -1,7 +1,5 @@
 """Summing the usage log for charge-back."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

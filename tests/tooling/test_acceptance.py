@@ -4,8 +4,6 @@ The nodes, the bus, ``mco`` and ``configdb-sync`` are real. Nailgun is the fake.
 systems are stand-ins.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

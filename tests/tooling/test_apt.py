@@ -1,7 +1,5 @@
 """The scripts wait for a lock of apt and find Debian's mirror. This is the real apt, with private directories."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

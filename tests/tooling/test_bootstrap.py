@@ -1,7 +1,5 @@
 """Tests for ``script/bootstrap``: concurrent and repeated calls, and its error messages."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import re

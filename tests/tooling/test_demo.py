@@ -1,7 +1,5 @@
 """``script/demo`` on the example, on real environments and on invalid directories."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

@@ -1,7 +1,5 @@
 """The worked examples in the package's docstrings give the results that they show."""
 
-from __future__ import annotations
-
 import doctest
 import importlib
 from pathlib import Path

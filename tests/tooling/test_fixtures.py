@@ -1,7 +1,5 @@
 """Tests for copying the real environments."""
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``script/fresh`` installs what the README asks for, and fails if a command does. CI runs the script itself."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Tests for the linters and for how ``script/test`` runs them."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The lock files match ``pyproject.toml`` and the test peers, have hashes, and contain no machine-specific settings."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys
@@ -54,7 +52,9 @@ def test_every_imported_library_is_required() -> None:
     # The programs in `scripts` run on the nodes, with the libraries that are installed there.
     paths = (path for path in (ROOT / "configdb_sync").rglob("*.py") if path.parent.name != "scripts")
     sources = "".join(path.read_text(encoding="utf-8") for path in paths)
-    modules = set(re.findall(r"^ *(?:lazy )?(?:from|import) (\w+)[\w.]*(?: import | as |$)", sources, flags=re.MULTILINE))
+    modules = set(
+        re.findall(r"^ *(?:lazy )?(?:from|import) (\w+)[\w.]*(?: import | as |$)", sources, flags=re.MULTILINE)
+    )
     modules -= {*sys.stdlib_module_names, "_typeshed", "configdb_sync"}
     distributions = packages_distributions()
     imported_names = {canonicalize_name(name) for module in modules for name in distributions[module]}

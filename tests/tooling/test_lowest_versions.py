@@ -1,7 +1,5 @@
 """The package works with the lower bounds in ``pyproject.toml``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

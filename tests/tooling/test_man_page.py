@@ -1,7 +1,5 @@
 """The man page, which is generated from the help texts."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

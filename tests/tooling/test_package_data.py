@@ -1,7 +1,5 @@
 """``pyproject.toml`` lists every data file of the package."""
 
-from __future__ import annotations
-
 import tomllib
 from fnmatch import fnmatch
 from pathlib import Path

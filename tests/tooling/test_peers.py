@@ -1,7 +1,5 @@
 """A peer is installed unless all its programs are there, and programs unpacked without root find their libraries."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Installing packages for the tests starts no service, and affects neither other processes nor the machine's policy."""
 
-from __future__ import annotations
-
 import os
 import signal
 import stat

@@ -1,7 +1,5 @@
 """Skips are counted by reason, and CI accepts only the listed ones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Every test is in exactly one of the two suites that CI runs, and ``--long`` completes their samples."""
 
-from __future__ import annotations
-
 import pytest
 
 TESTS = """

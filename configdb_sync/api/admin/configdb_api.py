@@ -1,7 +1,5 @@
 """Enable or disable the APIs for tools and tenants on a Fuel master, and update Keystone to match."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Run the ``operations.doctor`` checks on each configured system, such as Nailgun."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
 

@@ -3,8 +3,6 @@
 A dump can also be loaded into a ConfigDB that already contains override rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import chain
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Remove the Hiera backend from nodes without running a deployment."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Register ConfigDB in Keystone's service catalog."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Run the built-in ConfigDB as a network service."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A preset is a ready-made set of service settings for one feature, such as the status page.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial

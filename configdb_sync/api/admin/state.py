@@ -1,7 +1,5 @@
 """Locate an installation's files and databases for backup, restore and encryption."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from configdb_sync.api.wiring.embedded import EMBEDDED

@@ -3,8 +3,6 @@
 This module also maintains the links from the environment dashboards in the Fuel UI to the status page.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

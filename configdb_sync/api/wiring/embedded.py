@@ -1,12 +1,11 @@
 """Connect a ConfigDB client to the embedded server, which runs in this process."""
 
-from __future__ import annotations
-
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import open_client
 from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.transport import InProcessTransport, Transport
+lazy from configdb_sync.configdb.server.app import create_app
 
 EMBEDDED = "embedded"
 """The value of the ``configdb`` setting that selects the embedded server."""
@@ -23,8 +22,5 @@ def connect_embedded(
 
 
 def _create_transport(database_url: str, workers: int) -> Transport:
-    # Imported lazily, because commands that use a remote ConfigDB do not need the server.
-    from configdb_sync.configdb.server.app import create_app
-
     application = create_app(database_url, connections=workers, in_process=True)
     return InProcessTransport(application, application.close)

@@ -1,7 +1,5 @@
 """Record the stages that fail before their sync starts, so that ``status`` can show the cause."""
 
-from __future__ import annotations
-
 import logging
 import os
 import socket

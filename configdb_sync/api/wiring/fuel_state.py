@@ -1,10 +1,7 @@
 """Find out whether Fuel has deleted an environment, removed or erased nodes, or disabled the plugin."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
@@ -25,9 +22,7 @@ from configdb_sync.operations.findings.lifecycle import (
 )
 from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import FindingStore
-
-if TYPE_CHECKING:
-    from configdb_sync.fuel.nailgun.client import NailgunClient
+lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
 
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:

@@ -3,8 +3,6 @@
 This also works for nodes that have never been synced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path

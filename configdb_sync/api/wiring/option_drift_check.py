@@ -1,7 +1,5 @@
 """Detect deployed service options that have changed on the nodes, and record findings for them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 

@@ -3,17 +3,15 @@
 Syncs do not use this module.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.core.overrides.validated_changes import ResultT, check_and_change
+from configdb_sync.core.overrides.results import ChangeResult
+from configdb_sync.core.overrides.validated_changes import check_and_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.option_facts import (
     OptionInspection,
@@ -21,10 +19,8 @@ from configdb_sync.fuel.nodes.option_facts import (
     OptionQueries,
     build_failed_inspection,
 )
-
-if TYPE_CHECKING:
-    from configdb_sync.fuel.nodes.services import NodeServices
-
+lazy from configdb_sync.api.wiring.sources import find_last_source, get_provider
+lazy from configdb_sync.fuel.nodes.services import NodeServices
 
 _CONNECT_SECONDS = 3
 _REPLY_SECONDS = 5
@@ -53,9 +49,6 @@ class OptionChecker:
     @cached_property
     def services(self) -> NodeServices | None:
         """The client for the nodes' services, or None if the nodes are not accessed over MCollective."""
-        # Imported lazily, because the module loads the clients for every kind of node source.
-        from configdb_sync.api.wiring.sources import find_last_source, get_provider
-
         try:
             source = self.source or find_last_source(self.session, self.environment_id)
         except SettingsError:
@@ -105,7 +98,7 @@ class OptionChecker:
                     return {node.uid for node in nailgun.list_nodes(self.environment_id) if node.online}
         return None
 
-    def check_and_change(self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
+    def check_and_change[ResultT: ChangeResult](self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
         """Validate the service options that a change sets, and then apply the change.
 
         See ``validated_changes.check_and_change`` for details.

@@ -1,7 +1,5 @@
 """Update the status after overrides were changed by a machine that has its own state database."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from configdb_sync.api.wiring.override_access import build_view

@@ -3,15 +3,12 @@
 These functions use a session to connect to ConfigDB, lock the environment and check tenant ownership.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from datetime import datetime
 from functools import cache, partial
-from typing import TypeVar
 
 from configdb_sync.api.wiring.fuel_state import check_nodes
 from configdb_sync.api.wiring.readers import load_reader_map
@@ -28,9 +25,8 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
-
-_T = TypeVar("_T")
-_ViewT = TypeVar("_ViewT", bound=OverrideView)
+lazy from configdb_sync.tenants.registry import Registry
+lazy from configdb_sync.tenants.task import TaskOwners
 
 
 @contextmanager
@@ -104,7 +100,7 @@ def build_view(session: Session, client: ConfigDBClient, environment_id: int) ->
     return _build(OverrideView, session, OverrideStorage.open(client, environment_id))
 
 
-def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideStorage) -> _ViewT:
+def _build[ViewT: OverrideView](create: Callable[..., ViewT], session: Session, storage: OverrideStorage) -> ViewT:
     environment_id = storage.environment_id
     return create(
         replace(storage, clock=session.clock),
@@ -134,9 +130,9 @@ def _is_tracker_current(session: Session, storage: OverrideStorage, now: datetim
         return tracker.is_current(storage.client, now)
 
 
-def _read_node_state(
-    read: Callable[[Database, int, str], _T], session: Session, environment_id: int, node_id: str
-) -> _T:
+def _read_node_state[T](
+    read: Callable[[Database, int, str], T], session: Session, environment_id: int, node_id: str
+) -> T:
     with closing(session.open_database()) as database:
         return read(database, environment_id, node_id)
 
@@ -148,10 +144,6 @@ def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable
     The yielded function raises an error if, for example, the lock was lost or the data source's tenant is marked for
     deletion.
     """
-    # Imported lazily, so that read-only commands do not have to load the tenant code.
-    from configdb_sync.tenants.registry import Registry
-    from configdb_sync.tenants.task import TaskOwners
-
     settings = session.settings
     with (
         closing(session.open_database()) as database,

@@ -1,7 +1,5 @@
 """Load the node data for lookups, searches and comparisons, from ConfigDB or a directory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
@@ -28,6 +26,13 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.operations.findings.model import describe_differing_files
 from configdb_sync.operations.findings.store import FindingStore
+lazy from configdb_sync.api.wiring.option_inspection import OptionChecker
+lazy from configdb_sync.api.wiring.readers import load_reader_map
+lazy from configdb_sync.api.wiring.sources import can_forget_nodes
+lazy from configdb_sync.core.inventory.discovery import select_in_source
+lazy from configdb_sync.core.overrides.option_validation import list_option_queries
+lazy from configdb_sync.core.queries.option_lookup import add_option_facts
+lazy from configdb_sync.fuel.nodes.directory import DirectoryNodes
 
 
 @contextmanager
@@ -65,9 +70,6 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
 
 def _describe_missing_nodes(session: Session, environment_id: int, node_ids: Sequence[str]) -> str:
     """Return a note about nodes that may have been removed from Fuel. ConfigDB keeps the data of such nodes."""
-    # Imported lazily, because the module loads the clients for every kind of node source.
-    from configdb_sync.api.wiring.sources import can_forget_nodes
-
     names = format_names(node_ids)
     note = f"The result includes old data of nodes that were erased or that the last full sync did not find: {names}."
     if can_forget_nodes(session, environment_id):
@@ -128,10 +130,6 @@ def _read_directory(
     session: Session, environment_id: int, selection: Selection, directory: Path
 ) -> Iterator[NodeSnapshot]:
     """Yield the files of each selected node in a directory of node trees."""
-    # Imported lazily, because other queries read only ConfigDB.
-    from configdb_sync.core.inventory.discovery import select_in_source
-    from configdb_sync.fuel.nodes.directory import DirectoryNodes
-
     source = DirectoryNodes(directory, env=environment_id, writable=session.settings.writable)
     for snapshot in source.read(select_in_source(source, *selection, environment_id=environment_id)):
         if isinstance(snapshot, NodeError):
@@ -140,9 +138,6 @@ def _read_directory(
 
 
 def _load_reader_map(session: Session, environment_id: int) -> ReaderMap | None:
-    # Imported lazily, because only an explanation needs the manifests and Nailgun's tasks.
-    from configdb_sync.api.wiring.readers import load_reader_map
-
     return load_reader_map(session, environment_id)
 
 
@@ -159,11 +154,6 @@ def _add_option_values_from_nodes(
 
     The result is returned unchanged if the option's configuration file is unknown.
     """
-    # Imported lazily, because other queries read only ConfigDB.
-    from configdb_sync.api.wiring.option_inspection import OptionChecker
-    from configdb_sync.core.overrides.option_validation import list_option_queries
-    from configdb_sync.core.queries.option_lookup import add_option_facts
-
     queries = list_option_queries(key, None)
     if not queries:
         return lookup

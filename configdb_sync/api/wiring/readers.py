@@ -3,8 +3,6 @@
 This module supplies ``core.readers`` with the settings, the cache file and Nailgun's task list.
 """
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 

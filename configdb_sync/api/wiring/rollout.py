@@ -1,7 +1,5 @@
 """Assemble a rollout from a session's settings and clients, and plan or run it."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress

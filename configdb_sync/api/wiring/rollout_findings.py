@@ -1,7 +1,5 @@
 """Maintain the findings about interrupted rollouts and skipped stages, and post them to the Fuel UI."""
 
-from __future__ import annotations
-
 import logging
 import socket
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Keep the rollout history up to date in the ``pre`` stage, after a deployment and in ``watch``."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Collection
 from pathlib import Path

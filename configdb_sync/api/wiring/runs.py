@@ -1,7 +1,5 @@
 """Assemble a sync run from a session's settings and clients, and execute it."""
 
-from __future__ import annotations
-
 import logging
 import os
 import socket
@@ -48,6 +46,8 @@ from configdb_sync.infrastructure.store.runs import RunInfo, RunStore
 from configdb_sync.operations.findings.lifecycle import record_internal_errors, record_sync
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.tenants.task import TaskOwners
+lazy from configdb_sync.api.wiring.rollout_history import forget_reinstalled_nodes
+lazy from configdb_sync.api.wiring.stage_notifications import announce_unverified_changes
 
 _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
@@ -235,9 +235,6 @@ class SyncJob:
             environment_name=None if run.node_list is None else run.node_list.environment_name,
         )
         if self._options.stage is Stage.PRE:
-            # Imported lazily, because no other sync needs the rollout code.
-            from configdb_sync.api.wiring.rollout_history import forget_reinstalled_nodes
-
             with self.optional_steps.attempt(Step.ROLLOUTS):
                 forget_reinstalled_nodes(session, run)
         self._run_session = RunSession(
@@ -337,9 +334,6 @@ class SyncJob:
             if any(
                 node.unverified or any(entry.is_unverified for entry in node.keys) for node in tracker.load().values()
             ):
-                # Imported lazily, because most stages have nothing to report and do not need the health checks.
-                from configdb_sync.api.wiring.stage_notifications import announce_unverified_changes
-
                 announce_unverified_changes(self._session, tracker, source, node_ids)
 
     def _update_dashboard_link(self) -> None:

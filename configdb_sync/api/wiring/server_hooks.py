@@ -3,8 +3,6 @@
 The hooks resolve node names, record writes in the history, and reapply the override rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -145,7 +143,7 @@ def _translate_errors() -> Iterator[None]:
     """Convert configdb-sync errors into the corresponding request errors of the ConfigDB server."""
     try:
         yield
-    except (HTTPError, RequestError, StateError):
+    except HTTPError, RequestError, StateError:
         raise
     except BusyError:
         raise RetryLaterError("a sync or another change is in progress; try again") from None

@@ -1,7 +1,5 @@
 """The ``Session`` class, which creates clients, database connections and keys from the settings."""
 
-from __future__ import annotations
-
 import functools
 import getpass
 import logging
@@ -11,7 +9,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, MutableMappin
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from weakref import WeakValueDictionary
 
 from configdb_sync.api.wiring.embedded import EMBEDDED, connect_embedded
@@ -53,10 +51,9 @@ from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.keyring import Keyring
 from configdb_sync.infrastructure.store.records import load_fqdns
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
-
-if TYPE_CHECKING:
-    from configdb_sync.fuel.nailgun.client import NailgunClient
-    from configdb_sync.tenants.registry import Registry
+lazy from configdb_sync.fuel.nailgun import connect as nailgun_connect
+lazy from configdb_sync.fuel.nailgun.client import NailgunClient
+lazy from configdb_sync.tenants.registry import Registry, open_registry
 
 MASTER = Master()
 """Provides access to Fuel's files when this machine is a Fuel master."""
@@ -67,7 +64,7 @@ _SHORT_TIMEOUTS = TransferLimits(connect=3.0, read=5.0, total=10.0)
 def _get_local_user() -> str:
     try:
         return escape_name(getpass.getuser())
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return f"uid {os.geteuid()}"
 
 
@@ -210,9 +207,6 @@ class Session:
 
     def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""
-        # Imported lazily, because most commands do not use tenants.
-        from configdb_sync.tenants.registry import Registry, open_registry
-
         return Registry(open_registry(self.database_url, connections=connections))
 
     def load_inventory(self, client: ConfigDBClient, environment_id: int) -> Inventory:
@@ -237,12 +231,9 @@ class Session:
         settings = self.settings
         if settings.nailgun is None:
             return None
-        # Imported lazily, because the module loads the `requests` library.
-        from configdb_sync.fuel.nailgun.connect import DEFAULT_LIMITS, connect
-
-        limits, policy = (_SHORT_TIMEOUTS, NO_RETRIES) if fail_fast else (DEFAULT_LIMITS, None)
+        limits, policy = (_SHORT_TIMEOUTS, NO_RETRIES) if fail_fast else (nailgun_connect.DEFAULT_LIMITS, None)
         ca_file = settings.get_ca_file("nailgun_ca")
-        return connect(
+        return nailgun_connect.connect(
             settings.nailgun,
             environ=self.environ,
             ca_file=ca_file,
@@ -294,12 +285,9 @@ class Session:
         The Fuel master's web server is verified in the same way as Nailgun. Other servers are verified with the
         system's CA certificates.
         """
-        # Imported lazily, because the module loads the `requests` library.
-        from configdb_sync.fuel.nailgun.connect import get_nailgun_trust, is_master_web_server
-
         nailgun_url = self.settings.nailgun
-        if is_master_web_server(url, MASTER.find_hosts(nailgun_url), nailgun_url):
-            return get_nailgun_trust(self.settings.get_ca_file("nailgun_ca"))
+        if nailgun_connect.is_master_web_server(url, MASTER.find_hosts(nailgun_url), nailgun_url):
+            return nailgun_connect.get_nailgun_trust(self.settings.get_ca_file("nailgun_ca"))
         return Trust()
 
     def _get_configdb_url_on_nailgun(self) -> str | None:

@@ -6,8 +6,6 @@ Each kind of source has a ``Provider``. Other code should not interpret source n
 ``get_provider``, or ``_parse_recorded_source`` for a source that was stored with a sync run.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re
@@ -18,7 +16,7 @@ from contextlib import AbstractContextManager, ExitStack, closing, contextmanage
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, NoReturn
+from typing import ClassVar, NoReturn
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import Document
@@ -43,9 +41,9 @@ from configdb_sync.fuel.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION
 from configdb_sync.fuel.nodes.selection import SelectedNodes
 from configdb_sync.fuel.nodes.services import NodeServices
 from configdb_sync.infrastructure.store.runs import RunStore
-
-if TYPE_CHECKING:
-    from configdb_sync.fuel.mcollective.client import BusRpc
+lazy from configdb_sync.fuel.mcollective import transport
+lazy from configdb_sync.fuel.mcollective.client import BusRpc
+lazy from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 
 MCOLLECTIVE = "mcollective"
 """The source that reads the nodes over the message bus. For a directory with this name, use ``./mcollective``."""
@@ -323,9 +321,6 @@ def _connect_bus_nodes(
     awaited_ids: Collection[str] = (),
 ) -> Nodes:
     """Return the nodes on the bus. See ``MCollectiveNodes`` for ``expected_ids`` and ``awaited_ids``."""
-    # Imported lazily, because the module loads stomp.py.
-    from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
-
     return MCollectiveNodes(
         bus,
         env=environment_id,
@@ -347,9 +342,6 @@ def _list_expected_ids(node_list: NailgunNodeList, requested_ids: tuple[str, ...
 
 def open_bus(settings: Settings) -> BusRpc:
     """Return a client of the message bus, which connects on first use. Raises ``SettingsError``."""
-    # Imported lazily, because the module loads stomp.py.
-    from configdb_sync.fuel.mcollective.client import BusRpc
-
     return BusRpc(load_bus_settings(settings))
 
 
@@ -359,9 +351,6 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     Raises ``SettingsError`` if the configuration is invalid. Unusable TLS files are also reported as a settings error,
     because retrying the connection would not help.
     """
-    # Imported lazily, because the module loads stomp.py.
-    from configdb_sync.fuel.mcollective import transport
-
     settings.get_file("mco_config")  # Raises if the file is missing.
     limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)
     # This is only a fallback: on a Fuel master, MCollective's settings include the identity.

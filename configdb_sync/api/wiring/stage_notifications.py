@@ -3,8 +3,6 @@
 A change is unverified if no rollout (``configdb-sync deploy``) has checked it.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Mapping
 from pathlib import Path

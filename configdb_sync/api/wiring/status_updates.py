@@ -1,12 +1,11 @@
 """Update the stored status after an operation has learned something about an environment."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.infrastructure.store.database import Database
+lazy from configdb_sync.operations.status import history, publisher
 
 
 def update_status(session: Session, environment_id: int) -> None:
@@ -17,7 +16,4 @@ def update_status(session: Session, environment_id: int) -> None:
 
 def store_status(session: Session, database: Database, environment_id: int) -> None:
     """Store an environment's current status in an open database. Raises ``StateError``."""
-    # Imported lazily, so that read-only commands do not have to load the tenant code.
-    from configdb_sync.operations.status import history, publisher
-
     publisher.publish_status(history.StatusHistory(database, session.clock), environment_id)

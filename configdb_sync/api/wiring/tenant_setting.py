@@ -1,7 +1,5 @@
 """Report when the ``tenant`` setting has no effect because the environment already has an owner."""
 
-from __future__ import annotations
-
 import logging
 import shlex
 from contextlib import closing

@@ -3,8 +3,6 @@
 The deployment tracker records which overridden keys have been deployed on each node.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager

@@ -7,8 +7,6 @@ return the same object for the same text, and computed results are cached per bl
 **Never modify a block that a parser returned.** Copy it first.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import zlib
@@ -18,15 +16,12 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
 from operator import is_, itemgetter
-from typing import Any, Generic, TypeVar, TypeVarTuple
+from typing import Any
 
 from cachetools import LRUCache
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, Serializable, is_json_equal
-
-T = TypeVar("T")
-Inputs = TypeVarTuple("Inputs")
 
 _MAX_CACHE_BYTES = 16 << 20
 """The maximum size of the cached JSON text. In a cloud of 1,000 nodes, one node's documents total 2 MB."""
@@ -45,7 +40,7 @@ _MAX_EARLIER_BLOCKS = 4
 _ZLIB_HEADER = b"\x78\x9c"
 
 
-class BlockReader(Generic[T]):
+class BlockReader[T]:
     """A JSON parser that reuses the unchanged blocks of previously parsed objects.
 
     Callers group similar objects into a *series*, such as the same data source on different nodes. Each newly parsed
@@ -100,7 +95,7 @@ class BlockReader(Generic[T]):
                 return
 
 
-class BlockMemo(Generic[T]):
+class BlockMemo[T]:
     """A thread-safe cache of the last few results computed for each top-level key."""
 
     def __init__(self) -> None:
@@ -132,7 +127,7 @@ def _find_entry(
     entries: Sequence[tuple[Sequence[Json], object]], inputs: Sequence[Json], is_same: Callable[[Json, Json], bool]
 ) -> int | None:
     for index, (entry_inputs, _) in enumerate(entries):
-        if all(map(is_same, entry_inputs, inputs)):
+        if all(map(is_same, entry_inputs, inputs, strict=False)):
             return index
     return None
 
@@ -164,9 +159,9 @@ def _is_shallow_copy(first: Json, second: Json) -> bool:
         return is_json_equal(first, second)
     if isinstance(first, dict) and isinstance(second, dict):
         return list(first) == list(second) and _is_shallow_copy(list(first.values()), list(second.values()))
-    if len(first) != len(second) or (_is_long_collection(first) and not any(map(is_, first, second))):
+    if len(first) != len(second) or (_is_long_collection(first) and not any(map(is_, first, second, strict=False))):
         return False
-    return all(map(_is_shallow_copy, first, second))
+    return all(map(_is_shallow_copy, first, second, strict=False))
 
 
 class LargeBlockCache:
@@ -192,7 +187,7 @@ class LargeBlockCache:
         finally:
             _ACTIVE_CACHE.reset(token)
 
-    def compute(self, function: Callable[..., T], inputs: Sequence[Json]) -> T:
+    def compute[T](self, function: Callable[..., T], inputs: Sequence[Json]) -> T:
         """Return ``function(*inputs)``, reusing a cached result for the same inputs or shallow copies of them."""
         with self._lock:
             entries = self._entries[function]
@@ -205,7 +200,7 @@ class LargeBlockCache:
 _ACTIVE_CACHE: ContextVar[LargeBlockCache | None] = ContextVar("large_block_cache", default=None)
 
 
-def cache_large_blocks(function: Callable[[*Inputs], T]) -> Callable[[*Inputs], T]:
+def cache_large_blocks[*Inputs, T](function: Callable[[*Inputs], T]) -> Callable[[*Inputs], T]:
     """Decorate a pure function so that a sync calls it once per large block instead of once per node.
 
     A result is cached only if a ``LargeBlockCache`` is active and at least one argument satisfies ``is_large``. Callers

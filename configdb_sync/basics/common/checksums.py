@@ -3,8 +3,6 @@
 Schema validation is not sufficient, because it cannot distinguish a deleted entry from an entry that never existed.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 

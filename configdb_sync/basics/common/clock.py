@@ -1,7 +1,5 @@
 """The clock and the ID generators. Other modules take these as parameters, so that tests can replace them."""
 
-from __future__ import annotations
-
 import secrets
 import time
 import uuid

@@ -1,7 +1,5 @@
 """Exit codes of ``configdb-sync`` and the table that maps errors to them (``docs/reference/commands.md``)."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 from configdb_sync import errors

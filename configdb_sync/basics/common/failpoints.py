@@ -4,8 +4,6 @@ With ``CONFIGDB_SYNC_FAILPOINT=NAME[:COUNT[:SIGNAL]]``, the process sends itself
 ``STOP``) when it reaches the step NAME for the COUNT-th time (default 1). Without the variable, failpoints do nothing.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

@@ -7,8 +7,6 @@ Reading data that has a newer format version raises an error. Without this check
 damaged or empty data and be overwritten after a downgrade.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.jsonvalues import Document, Json

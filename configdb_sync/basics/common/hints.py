@@ -4,8 +4,6 @@ Hints are written without ``--env``. The code that displays a hint (on the comma
 notification or web page) passes the hint and the environment ID to ``add_environment``.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -7,8 +7,6 @@ additional SHA-256 operation.
 Comparisons and digests ignore key order but distinguish types: ``1``, ``1.0``, ``true`` and ``"1"`` all differ.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import marshal
@@ -21,19 +19,19 @@ from dataclasses import dataclass
 from enum import Enum
 from json.decoder import scanstring  # type: ignore[attr-defined]  # public, yet not in the stubs
 from json.encoder import encode_basestring_ascii
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
 from configdb_sync.errors import DamagedStateError
 
-Json: TypeAlias = Any
+type Json = Any
 """None, bool, int, float, str, or a list or dict of these. A recursive alias would need a cast at every use."""
 
-Serializable: TypeAlias = "bool | int | float | str | Sequence[Serializable] | Mapping[str, Serializable] | None"
+type Serializable = bool | int | float | str | Sequence[Serializable] | Mapping[str, Serializable] | None
 """The parameter type of functions that hash or serialize a value. Unlike ``Json``, it makes mypy reject a set."""
 
-Document: TypeAlias = Mapping[str, Json]
+type Document = Mapping[str, Json]
 
 
 class Absent(Enum):
@@ -43,7 +41,7 @@ class Absent(Enum):
 
 
 ABSENT: Final = Absent.ABSENT
-JsonOrAbsent: TypeAlias = Json
+type JsonOrAbsent = Json
 """A value or ``ABSENT``."""
 
 OUTPUT_VERSION = 1
@@ -280,11 +278,11 @@ def _has_same_types(first: Json, second: Json) -> bool:
     first_children = first.values() if isinstance(first, dict) else first
     second_children = [second[key] for key in first] if isinstance(first, dict) else second
     # Comparing serializations is ten times faster than a walk in Python, unless the walk can skip shared containers.
-    if not any(map(_is_same_container, first_children, second_children)):
+    if not any(map(_is_same_container, first_children, second_children, strict=True)):
         with suppress(ValueError):
             if marshal.dumps(first, 2) == marshal.dumps(second, 2):  # Version 2 ignores object identity.
                 return True
-    return all(map(is_json_equal, first_children, second_children))
+    return all(map(is_json_equal, first_children, second_children, strict=True))
 
 
 def _is_same_container(first: Json, second: Json) -> bool:

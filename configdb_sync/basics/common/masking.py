@@ -6,8 +6,6 @@ secrets have equal placeholders, but a secret cannot be guessed from its placeho
 ``secret_patterns`` detects secrets, and ``core.overrides.secrets`` builds the masker for an environment.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import hmac

@@ -1,7 +1,5 @@
 """The names that configdb-sync uses in ConfigDB: reserved names, component names and level paths."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 

@@ -5,8 +5,6 @@ depends on: the sync records, the ledger, the node index, the hierarchy and the 
 *optional step*. A bug in an optional step is reported, but must not fail someone's deployment.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Iterator, Mapping

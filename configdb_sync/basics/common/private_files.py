@@ -1,7 +1,5 @@
 """Reading and creating private files, and checking that no other user controls a path."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

@@ -4,8 +4,6 @@ The ``masking`` module relies on the structure of valid data to find secrets. Th
 this module removes the input entirely.
 """
 
-from __future__ import annotations
-
 import difflib
 import logging
 import re

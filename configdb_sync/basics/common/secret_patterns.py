@@ -3,8 +3,6 @@
 Settings are untrusted input, so every pattern in this module must run in linear time.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Iterator

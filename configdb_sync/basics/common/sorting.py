@@ -1,7 +1,5 @@
 """The natural order of names that contain numbers."""
 
-from __future__ import annotations
-
 import re
 
 _DIGITS = re.compile(r"([0-9]+)")

@@ -1,7 +1,5 @@
 """The stages, which are the three tasks that the plugin adds to every Fuel deployment."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

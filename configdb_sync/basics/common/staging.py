@@ -6,8 +6,6 @@ uses the staging directory holds a lock on it. If a later command finds an unloc
 directory as abandoned.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os
@@ -94,7 +92,7 @@ def _try_lock(path: Path) -> Iterator[bool]:
             descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
             stack.callback(os.close, descriptor)
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except (BlockingIOError, FileNotFoundError, NotADirectoryError):
+        except BlockingIOError, FileNotFoundError, NotADirectoryError:
             is_locked = False
         else:
             is_locked = True

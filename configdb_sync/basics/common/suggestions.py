@@ -1,7 +1,5 @@
 """Suggest corrections for a misspelled name."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable
 

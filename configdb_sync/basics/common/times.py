@@ -1,7 +1,5 @@
 """Parse the duration and time formats that command-line options and settings accept."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta

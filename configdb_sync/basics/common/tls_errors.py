@@ -1,7 +1,5 @@
 """Messages and hints for failed connections and TLS handshakes. They never include headers or bodies."""
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A base class for results that must not be used as a condition."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 

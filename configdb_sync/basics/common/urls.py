@@ -1,7 +1,5 @@
 """Validation, encoding and redaction of URLs, and the rule for following a redirect to HTTPS."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import secrets

@@ -4,8 +4,6 @@ The strings are for display only and cannot be parsed back. Values are masked be
 never contains part of a secret.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Sequence

@@ -1,15 +1,10 @@
 """Shared helpers that format counts, names, node lists and problems for output."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from configdb_sync.errors import ConfigDBSyncError
-
-T = TypeVar("T")
 
 _MAX_NAMED_FILES = 3
 
@@ -90,7 +85,7 @@ def format_names(names: Iterable[str]) -> str:
     return f"{', '.join(name_list[:10])}, ... ({len(name_list)})"
 
 
-def list_first(
+def list_first[T](
     items: Sequence[T], limit: int, format_item: Callable[[T], str], prefix: str = "", advice: str = ""
 ) -> Iterator[str]:
     """Yield a line for each of the first ``limit`` items, and one that counts the rest and ends with ``advice``."""

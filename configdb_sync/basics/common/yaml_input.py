@@ -5,8 +5,6 @@ All parsing uses libyaml, whose error messages are constant strings. In contrast
 constructors quote their input.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -140,7 +138,7 @@ class _Loader(yaml.CSafeLoader):
             return super().construct_object(node, deep=deep)
         except InvalidYamlError:
             raise
-        except (ValueError, LookupError, AttributeError, TypeError, OverflowError):
+        except ValueError, LookupError, AttributeError, TypeError, OverflowError:
             reason = "the value is not valid for its YAML type, such as a date with month 13"
             raise InvalidYamlError(reason, self._find_position(node), "quote the value") from None
 

@@ -5,8 +5,6 @@ its JSON text and its digest. It also holds *type marks*, which record the Ruby 
 ``type_marks``).
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import threading
@@ -14,7 +12,6 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from operator import itemgetter
-from typing import Generic, TypeVar
 
 from cachetools import LRUCache
 
@@ -26,8 +23,6 @@ from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_doc
 from configdb_sync.basics.hiera.events import DuplicateKey, ScalarCache, find_duplicate_keys
 from configdb_sync.basics.hiera.splitter import split_body
 from configdb_sync.basics.hiera.type_marks import KeyCollisionError, key_to_json, to_json
-
-T = TypeVar("T")
 
 _MIN_SPLIT_CHARS = 6000
 """Chunks of at least this size are split further. Parsing a smaller chunk is faster than splitting it."""
@@ -48,7 +43,7 @@ MAX_JSON_BYTES = 1 << 26
 """Maximum size of a document as JSON. Only aliases and escapes can inflate a file this much."""
 
 
-class BlockCache(Generic[T]):
+class BlockCache[T]:
     """A thread-safe LRU cache. Each value has a cost, such as its size, and ``max_cost`` limits the total."""
 
     def __init__(self, max_cost: int) -> None:
@@ -76,7 +71,7 @@ class BlockCache(Generic[T]):
                 self._cache.update(old_cache.popitem() for _ in range(len(old_cache)))
 
 
-class ChunkCache(Generic[T]):
+class ChunkCache[T]:
     """A cache for top-level chunks, with a fixed limit for small chunks and a growable limit for large chunks.
 
     A chunk is the YAML text of a top-level key and its value. Every node has some small chunks that no other node
@@ -201,7 +196,7 @@ class BlockParser:
                 return Block(
                     tuple(child.to_key_entry() for child in self._parse_key_by_children(text, _MAX_SPLIT_DEPTH))
                 )
-            except (_CannotSplitError, UnreadableDocumentError):
+            except _CannotSplitError, UnreadableDocumentError:
                 pass
         return self.parse_unsplit(text, anchors)
 
@@ -268,7 +263,7 @@ class BlockParser:
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
                 return self._parse_key_by_children(text, max_depth)
-            except (_CannotSplitError, UnreadableDocumentError):
+            except _CannotSplitError, UnreadableDocumentError:
                 pass
         parsed = parse_yaml(text, self.scalar_cache)
         if parsed.has_ruby_types or parsed.has_duplicates or parsed.is_empty or parsed.anchors:

@@ -4,12 +4,10 @@ Psych (Ruby's YAML library) and PyYAML both use libyaml, so they accept the same
 handling of scalars, tags, merge keys, aliases and duplicate keys (``docs/design/files.md``).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from yaml._yaml import CParser
 from yaml.error import YAMLError
@@ -35,14 +33,14 @@ from configdb_sync.basics.hiera.events import (
 )
 from configdb_sync.basics.hiera.scalars import MERGE, RubyScalar, ScalarError
 
-Value: TypeAlias = Any
+type Value = Any
 """A JSON value that may also contain ``RubyScalar`` values and keys. Never modify it, because aliases share values."""
 
 MAX_ALIAS_EXPANSION_CHARS = 1 << 21
 """Limit on the total size of the expanded aliases in one text, to reject alias bombs."""
 
 _STR_ONLY = frozenset({str})
-_UNKNOWN = object()
+_UNKNOWN = sentinel("_UNKNOWN")
 _DOCUMENT_START = re.compile(r"^---(?!\S)", re.MULTILINE)
 _CONTENT_LINE = re.compile(r"^(?:---|\.\.\.)?+[ \t]*+[^#\s]", re.MULTILINE)
 

@@ -4,8 +4,6 @@ Each layout of ``/etc/hiera`` (Fuel 9 or Fuel 10) has its own defaults. They fol
 11.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from configdb_sync.basics.common.jsonvalues import Json

@@ -3,8 +3,6 @@
 A *family* is a wildcard entry, such as ``plugins/*``, that makes every file in a directory a data source.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -3,14 +3,11 @@
 Each sync creates one ``HieraReader``, which caches parsed blocks. A ``HieraDocument`` is the content of one file.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from functools import cache
-from typing import TypeAlias
 
 from configdb_sync.basics.common.blocks import dump_member
 from configdb_sync.basics.common.jsonvalues import Json, combine_digests, join_members
@@ -33,7 +30,7 @@ from configdb_sync.basics.hiera.splitter import DocumentSplitter, add_symlink_hi
 _CACHE_CHARS = 4 << 20
 """Initial size of each cache, in characters of YAML and JSON. The caches grow with the largest document."""
 
-_EntriesAndWarnings: TypeAlias = tuple[dict[str, KeyEntry], list[str]]
+type _EntriesAndWarnings = tuple[dict[str, KeyEntry], list[str]]
 """A file's entries by key, in file order, and its warnings."""
 
 

@@ -5,8 +5,6 @@ style preserves every type and string. Unprintable characters are escaped, becau
 folded into a space. A caller can ask for another style, which is used only for the strings that are safe in that style.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ An edit can change the meaning of other lines, for example through an alias. The
 resulting file and check its values (see ``writer``).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -161,7 +159,7 @@ def _match_items(old: list[Value], new: list[Value]) -> list[int | None]:
     matcher = SequenceMatcher(None, old_texts, new_texts)
     ranges = [opcode[1:] for opcode in matcher.get_opcodes()]
     # If items repeat, the matcher can report a move where an item has only changed.
-    if sum(map(eq, old_texts, new_texts)) >= sum(match.size for match in matcher.get_matching_blocks()):
+    if sum(map(eq, old_texts, new_texts, strict=False)) >= sum(match.size for match in matcher.get_matching_blocks()):
         ranges = [(0, len(old), 0, len(new))]
     return [
         old_index
@@ -327,7 +325,7 @@ def _split_entry(text: str, style: YamlStyle) -> _Layout:
         raise UnsupportedLayoutError from None
     try:
         return _add_children(layout, nodes, style) if nodes else layout
-    except (UnsupportedLayoutError, ScalarError):
+    except UnsupportedLayoutError, ScalarError:
         return layout
 
 

@@ -1,7 +1,5 @@
 """Errors for unreadable documents. They give the position and the reason, but no text from the file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

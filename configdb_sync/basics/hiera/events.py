@@ -1,7 +1,5 @@
 """Helpers for libyaml events: parsing, resolving scalars as Psych does, and locating keys."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -132,7 +130,7 @@ def convert_key(value: object) -> str | RubyScalar:
     raise ScalarError("has a key that is not a string, integer, Symbol, date or time")
 
 
-_NOT_A_VALID_SCALAR = object()
+_NOT_A_VALID_SCALAR = sentinel("_NOT_A_VALID_SCALAR")
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,8 +3,6 @@
 The key boundaries and the indentation are determined from the text positions that libyaml reports.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
@@ -152,7 +150,7 @@ class FileTextParser:
         for split_text in ways_to_split:
             try:
                 return self._parse_chunks(head, split_text)
-            except (YAMLError, ScalarError, UnsupportedLayoutError):
+            except YAMLError, ScalarError, UnsupportedLayoutError:
                 continue
         return None
 

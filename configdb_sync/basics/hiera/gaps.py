@@ -4,8 +4,6 @@ These *gaps* can cause Hiera on the node to return a different value than config
 I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Parse a node's ``hiera.yaml`` into the ordered list of files that Hiera reads."""
 
-from __future__ import annotations
-
 import glob
 import re
 from collections.abc import Mapping

@@ -1,10 +1,7 @@
 """Parse and format keys: Puppet's ``a."b.c".d`` syntax, and ``nova.conf:DEFAULT/debug`` for service options."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
-from typing import TypeAlias
 
 import msgspec
 
@@ -14,7 +11,7 @@ from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, FUEL_10_NAMES, OPTION_FILES, OTHER_FILE_TYPES
 from configdb_sync.errors import SettingsError
 
-KeyPath: TypeAlias = tuple[str, ...]
+type KeyPath = tuple[str, ...]
 """The sequence of keys from the root of a document to a value, such as ``("rabbit", "user")``."""
 
 _SEGMENT = re.compile(r"""(\s*"[^"]+"\s*|\s*'[^']+'\s*|[^'".]+)""")

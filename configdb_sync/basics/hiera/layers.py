@@ -3,8 +3,6 @@
 A *layer* is one document in this order. A *gap* is a part of the hierarchy that cannot be evaluated (see ``gaps``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 

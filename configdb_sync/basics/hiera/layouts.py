@@ -3,8 +3,6 @@
 The *base files* contain the node's facts: ``astute.yaml`` in Fuel 9, and ``node.yaml`` and ``cluster.yaml`` in Fuel 10.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field

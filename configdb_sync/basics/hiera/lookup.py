@@ -7,22 +7,19 @@ The ``deep`` merge strategy corresponds to Hiera 3's ``hiera_hash`` function wit
 the setting in Fuel's ``hiera.yaml``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical
 from configdb_sync.basics.hiera.keys import split_key
 
-LookupKey: TypeAlias = "tuple[str | int, ...]"
+type LookupKey = tuple[str | int, ...]
 """The segments of a dotted key. The first is a string; a later integer is a list index."""
 
-Transform: TypeAlias = Callable[[Sequence[str], Json], Json]
+type Transform = Callable[[Sequence[str], Json], Json]
 """Given a key and its value, returns the value to use instead."""
 
 _INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)

@@ -12,8 +12,6 @@ Unlike base64, this encoding cannot spell a name by chance, because ASCII text n
 Releases up to 0.1.4 wrote plain JSON, which is still read.
 """
 
-from __future__ import annotations
-
 import json
 from binascii import hexlify, unhexlify
 from codecs import BOM_UTF8
@@ -60,7 +58,7 @@ def read_marker(raw: bytes) -> Marker | None:
     try:
         json_text = key_list if key_list.startswith(b"{") else unhexlify(key_list)
         marker = msgspec.convert(json.loads(json_text), Marker)
-    except (ValueError, msgspec.ValidationError, RecursionError):
+    except ValueError, msgspec.ValidationError, RecursionError:
         return Marker()
     return marker if all((*marker.keys, *marker.unknown)) else Marker()
 

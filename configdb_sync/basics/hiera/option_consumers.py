@@ -9,8 +9,6 @@ these options. The lists cannot be derived from the options that a daemon regist
 without using it, and register some other options only on first use.
 """
 
-from __future__ import annotations
-
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 
 _NEUTRON_AGENTS = frozenset(f"neutron-{name}-agent" for name in ("dhcp", "l3", "metadata", "openvswitch", "sriov-nic"))

@@ -3,14 +3,12 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from pathlib import PurePosixPath
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
-OptionOrigin: TypeAlias = Literal["file", "default", "absent", "unknown"]
+type OptionOrigin = Literal["file", "default", "absent", "unknown"]
 """The source of an option's current value. "absent" means that it is neither set in the file nor declared."""
 
 

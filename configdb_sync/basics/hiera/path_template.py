@@ -5,8 +5,6 @@ such as ``%{hiera('x')}`` are rejected. Unlike in Hiera, an unknown variable is 
 would produce the path of a different file.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Mapping

@@ -4,17 +4,15 @@ Where PyYAML differs (``1,000``, ``1:30``, ``:name``, ``2016-1-1``, ``=``), this
 the results with Ruby's.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from calendar import monthrange
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Literal, TypeAlias, TypeVar
+from typing import Literal
 
-RubyKind: TypeAlias = Literal["symbol", "integer", "date", "time", "merge"]
+type RubyKind = Literal["symbol", "integer", "date", "time", "merge"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +38,7 @@ MERGE = RubyScalar("merge", "<<")
 """A placeholder for the scalar ``<<``, which is either a merge key or a string, depending on its position."""
 
 
-Number = TypeVar("Number", int, float)
-Scalar: TypeAlias = bool | int | float | str | RubyScalar | None
+type Scalar = bool | int | float | str | RubyScalar | None
 
 MAX_DIGITS = 4300
 """Python's default limit for converting integers to and from strings. Ruby and JSON have no such limit."""
@@ -183,7 +180,9 @@ def _parse_finite_float(text: str) -> float:
     return value
 
 
-def _parse_base60(text: str, number_type: Callable[[str | int], Number], prefix_pattern: re.Pattern[str]) -> Number:
+def _parse_base60[Number: (int, float)](
+    text: str, number_type: Callable[[str | int], Number], prefix_pattern: re.Pattern[str]
+) -> Number:
     """Parse a base-60 number. As in Ruby, the first part is always treated as hours, so ``1:30`` is 5400."""
     total = number_type(0)
     for index, part in enumerate(text.split(":")):
@@ -279,5 +278,5 @@ def _build_datetime(*time_fields: int) -> datetime | None:
     try:
         month_start = datetime(year, month, 1)  # noqa: DTZ001 - the caller appends the offset
         return month_start + timedelta(days=day - 1, hours=hour, minutes=minute, seconds=second)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ScalarError("is a time outside the years 1 to 9999") from None

@@ -6,8 +6,6 @@ string or flow collection. The chunk then fails to parse, and the caller must fa
 ``docs/design/files.md``.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from dataclasses import dataclass

@@ -17,17 +17,15 @@ A string is converted only if it is in the canonical form for the type: ``:x`` b
 ``2016-1-1`` remain strings. This ensures that reading the file again yields exactly the string stored in ConfigDB.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.hiera.builder import Value
 from configdb_sync.basics.hiera.scalars import MAX_DIGITS, RubyScalar, ScalarError, resolve
 
-Marks: TypeAlias = Any
+type Marks = Any
 """A record of the Ruby-only types in a value, or None if it has none. The module docstring describes the format."""
 
 _INTEGER = re.compile(rf"0|-?[1-9][0-9]{{0,{MAX_DIGITS - 1}}}")

@@ -20,8 +20,6 @@ The target is JSON, so it lacks Ruby types such as Symbols (see ``type_marks``).
 original, then in the current file, and finally in the ``marks`` argument.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -251,7 +249,7 @@ def _render_with_restored_keys(file_text: FileText | None, texts_by_key: Mapping
 def _parse_or_none(reader: HieraReader, text: str | None) -> HieraDocument | None:
     try:
         return None if text is None else reader.read(text.encode("utf-8"))
-    except (DocumentError, UnicodeEncodeError):
+    except DocumentError, UnicodeEncodeError:
         return None
 
 

@@ -12,8 +12,6 @@ The origin of each value is recorded. Keystone credentials come from the same so
 ``OS_*`` variables.
 """
 
-from __future__ import annotations
-
 import difflib
 import ssl
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -387,7 +385,7 @@ def _parse_services(path: Path, section: Any) -> Mapping[str, Mapping[str, Any]]
             f"the settings file {path} has an invalid 'services' section",
             hint=f"use a mapping with any of the keys {', '.join(SERVICES)}",
         )
-    options_by_service = {name: {} if options is None else options for name, options in section.items()}
+    options_by_service: dict[str, Any] = {name: {} if options is None else options for name, options in section.items()}
     for name, options in options_by_service.items():
         if not isinstance(options, dict) or not all(map(_is_scalar, options.values())):
             raise SettingsError(

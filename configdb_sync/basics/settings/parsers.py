@@ -5,15 +5,13 @@ surrounding whitespace in them is an error. Line breaks, other unprintable chara
 rejected instead of converted. Each parser raises a ``ValueError`` that describes the values it accepts.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from ipaddress import IPv6Address
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH
 from configdb_sync.basics.common.secret_patterns import is_secret_name
@@ -21,7 +19,6 @@ from configdb_sync.basics.common.times import match_duration
 from configdb_sync.basics.common.urls import split_base_url
 from configdb_sync.errors import SettingsError
 
-T = TypeVar("T")
 Levels = tuple[tuple[str, str], ...]
 """``(level name, template)`` pairs, outermost first."""
 
@@ -51,7 +48,7 @@ ROLE_PLACEHOLDER = "<role>"
 """The placeholder in the ``writable`` setting for the name of a file that ``/etc/astute.yaml`` links to."""
 
 
-def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]) -> T:
+def parse_setting[T](origin: str, name: str, value: Any, parser: Callable[[Any], T]) -> T:
     """Parse a setting. If it is invalid, raise a ``SettingsError`` with its origin, name and accepted values."""
     try:
         return parser(value)
@@ -61,7 +58,9 @@ def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]
         ) from None
 
 
-def parse_optional_setting(origin: str, values: Mapping[str, Any], name: str, parser: Callable[[Any], T]) -> T | None:
+def parse_optional_setting[T](
+    origin: str, values: Mapping[str, Any], name: str, parser: Callable[[Any], T]
+) -> T | None:
     """Parse ``values[name]`` with ``parse_setting``, or return None if the value is missing or empty."""
     value = values.get(name)
     return None if is_empty(value) else parse_setting(origin, name, value, parser)

@@ -3,8 +3,6 @@
 Only its owner can access it. Its files are created on first use.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

@@ -1,7 +1,5 @@
 """``configdb-sync admin backup`` and ``admin restore``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

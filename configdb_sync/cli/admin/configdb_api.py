@@ -1,7 +1,5 @@
 """``configdb-sync admin api``."""
 
-from __future__ import annotations
-
 import click
 
 from configdb_sync.api.admin.configdb_api import ApiSetup, create_tool_user, disable_api, enable_api

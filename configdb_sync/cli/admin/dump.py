@@ -1,7 +1,5 @@
 """``configdb-sync admin dump`` and ``admin load``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

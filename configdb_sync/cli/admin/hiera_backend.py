@@ -1,7 +1,5 @@
 """``configdb-sync admin hiera-backend``."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """``configdb-sync admin keystone``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

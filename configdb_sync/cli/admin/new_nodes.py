@@ -1,7 +1,5 @@
 """``configdb-sync admin finish-nodes``."""
 
-from __future__ import annotations
-
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.cli.help import command

@@ -1,9 +1,8 @@
 """``configdb-sync admin services``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from typing import Any
 
 import click
 
@@ -12,7 +11,6 @@ from configdb_sync.api.admin.services import apply_services, get_service_statuse
 from configdb_sync.api.admin.status_page import PageSetup, relink_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import F
 from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
@@ -70,7 +68,7 @@ def show_setup(setup: PageSetup) -> ExitCode:
     return exit_code
 
 
-def listen_option(subject: str, default_port: int) -> Callable[[F], F]:
+def listen_option[F: Callable[..., Any]](subject: str, default_port: int) -> Callable[[F], F]:
     """Return the ``--listen`` option. ``subject`` describes the server in the help, such as "the page"."""
     return click.option(
         "--listen",

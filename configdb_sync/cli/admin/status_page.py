@@ -1,7 +1,5 @@
 """``configdb-sync admin status-page``."""
 
-from __future__ import annotations
-
 import click
 
 from configdb_sync.api.admin.status_page import PageSetup, disable_status_page, enable_status_page

@@ -1,7 +1,5 @@
 """``configdb-sync serve configdb``."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 from typing import Any

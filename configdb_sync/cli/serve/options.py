@@ -1,7 +1,5 @@
 """Command-line options shared by both ``serve`` commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -10,12 +8,12 @@ import click
 
 from configdb_sync.api.admin.serve import ServiceOptions
 from configdb_sync.cli.help import GroupedOption
-from configdb_sync.cli.options import F, FiniteRange, file_option
+from configdb_sync.cli.options import FiniteRange, file_option
 
 NON_NEGATIVE = FiniteRange(0)
 
 
-def field_option(
+def field_option[F: Callable[..., Any]](
     options_class: type[ServiceOptions],
     flag: str,
     metavar: str,
@@ -63,7 +61,7 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
 )
 
 
-def shared_options(function: F) -> F:
+def shared_options[F: Callable[..., Any]](function: F) -> F:
     """Add the options for the fields of ``ServiceOptions``."""
     for option in reversed(_SHARED_OPTIONS):
         function = option(function)

@@ -1,7 +1,5 @@
 """``configdb-sync serve tenants``."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 from datetime import timedelta

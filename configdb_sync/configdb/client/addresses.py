@@ -5,8 +5,6 @@ node. ConfigDB locates a document by the last level in its path only, so ``clust
 refer to the same document.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass

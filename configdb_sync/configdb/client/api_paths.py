@@ -1,7 +1,5 @@
 """Builds and validates the paths and headers of the ConfigDB API (``docs/reference/configdb-api.md``)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from urllib.parse import quote, unquote, urlsplit, urlunsplit

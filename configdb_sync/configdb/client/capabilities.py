@@ -1,7 +1,5 @@
 """The optional features of each supported ConfigDB server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,9 +1,6 @@
 """Read-modify-write operations on one document, protected by its ETag."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TypeAlias
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
@@ -29,7 +26,7 @@ from configdb_sync.errors import (
 
 _MAX_WRITE_ATTEMPTS = 60
 
-Transform: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
+type Transform = Callable[[dict[str, Json]], dict[str, Json]]
 """A function that returns a modified copy of a document. It may be called more than once."""
 
 

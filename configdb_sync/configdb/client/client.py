@@ -6,8 +6,6 @@ In addition to its documented errors, every method can raise the errors of ``Api
 lost, the client checks whether the write succeeded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial, partialmethod
 from typing import Self
@@ -399,7 +397,7 @@ class ConfigDBClient:
             try:
                 stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
                 return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))
-            except (ConfigDBError, ValueError):
+            except ConfigDBError, ValueError:
                 return False
 
         headers = {} if if_match is None else {"If-Match": if_match}
@@ -542,7 +540,7 @@ class ConfigDBClient:
                 self._connection.call(
                     ApiCall("PATCH", api_paths.build_environment_path(env_id), json_bodies.encode(body))
                 )
-            except (ConnectionLostError, ConflictError):
+            except ConnectionLostError, ConflictError:
                 continue
         raise ConcurrentChangeError(f"cannot {action}: other clients keep changing the environment")
 

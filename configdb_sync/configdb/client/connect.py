@@ -1,12 +1,9 @@
 """Creates a ConfigDB client from an endpoint, credentials and TLS options."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common import urls
 from configdb_sync.basics.common.paths import is_file
@@ -21,9 +18,8 @@ from configdb_sync.infrastructure.http.session import ApiSession, RetryPolicy, T
 from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
 from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE
-
-if TYPE_CHECKING:
-    from configdb_sync.infrastructure.keystone.authentication import KeystoneSession
+lazy from configdb_sync.infrastructure.http.connections import HttpTransport
+lazy from configdb_sync.infrastructure.keystone import authentication
 
 CATALOG = "catalog"
 
@@ -72,13 +68,10 @@ def connect(
     catalog_error: NotFoundError | None = None
 
     @functools.cache
-    def load_keystone_session() -> KeystoneSession:
-        # Imported here because keystoneauth takes longer to load than everything else together.
-        from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
-
+    def load_keystone_session() -> authentication.KeystoneSession:
         variables = os.environ if environ is None else environ
         keystone_trust = get_default_trust(variables.get("OS_AUTH_URL", ""))
-        return create_keystone_session(
+        return authentication.create_keystone_session(
             variables,
             ca_file=ca_file,
             default_ca=keystone_trust.file,
@@ -96,8 +89,6 @@ def connect(
     base_url = CONFIGDB.parse_base_url(endpoint)
     if ca_file is not None and not is_file(ca_file):
         raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --configdb-ca")
-    # Imported here because requests is slow to load, and the embedded server does not need it.
-    from configdb_sync.infrastructure.http.connections import HttpTransport
 
     trust = Trust(ca_file) if ca_file is not None or insecure else get_default_trust(base_url)
     http_transport = HttpTransport(
@@ -150,7 +141,7 @@ def open_client(
 
 
 def _discover_endpoint(
-    keystone: KeystoneSession, fallback: Callable[[], str | None] | None
+    keystone: authentication.KeystoneSession, fallback: Callable[[], str | None] | None
 ) -> tuple[str, NotFoundError | None]:
     """Find the ConfigDB URL in the Keystone catalog or with ``fallback``, and return ``(url, error)``.
 
@@ -178,7 +169,7 @@ def _verify_fallback_url(client: ConfigDBClient, catalog_error: NotFoundError) -
     """Close the client and raise ``catalog_error`` unless the fallback URL really serves a ConfigDB."""
     try:
         client.get_capabilities()
-    except (NotFoundError, UnexpectedResponseError):
+    except NotFoundError, UnexpectedResponseError:
         client.close()
         raise catalog_error from None
     except BaseException:

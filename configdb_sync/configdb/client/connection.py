@@ -1,12 +1,9 @@
 """A connection to one ConfigDB server: typed requests, and detection of the server's capabilities."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import Json, hash_document
 from configdb_sync.basics.common.names import LevelPath
@@ -30,8 +27,6 @@ from configdb_sync.errors import (
 from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.session import ApiCall, ApiSession
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport
-
-T = TypeVar("T")
 
 _EMBEDDED_SERVER_HEADER = re.compile(r"configdb-sync/\S")
 
@@ -110,7 +105,7 @@ class ServerConnection:
             self._capabilities = EMBEDDED
         return response
 
-    def get(self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
+    def get[T](self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
         """GET a path and convert the response to ``response_type``."""
         call = ApiCall(
             "GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=retry_on_conflict
@@ -129,7 +124,7 @@ class ServerConnection:
             etag = f'"{hash_document(document)}"'
         return document, etag
 
-    def create(
+    def create[T](
         self, path: str, body: dict[str, Json], parse: Callable[[Json], T], find_existing: Callable[[], T | None]
     ) -> T:
         """POST ``body`` and return the new object.
@@ -170,7 +165,7 @@ class ServerConnection:
         except NotFoundError as error:
             raise self._explain_not_found(error, env_id, levels, definition_id) from None
 
-    def _convert_response(self, call: ApiCall, response: HttpResponse, response_type: type[T]) -> T:
+    def _convert_response[T](self, call: ApiCall, response: HttpResponse, response_type: type[T]) -> T:
         return self._session.parse_response(call, response, lambda body: json_bodies.convert(body, response_type))
 
     def _explain_not_found(

@@ -1,7 +1,5 @@
 """A cache that avoids downloading identical documents for many nodes."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping
 from typing import Literal

@@ -4,8 +4,6 @@ A dump is a private directory that contains a manifest (``environment.json``) an
 level.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -13,7 +11,6 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -30,8 +27,6 @@ from configdb_sync.configdb.client.model import OVERRIDES, VALUES, Component, Do
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
 from configdb_sync.infrastructure.store.encryption import ColumnCipher
 from configdb_sync.infrastructure.store.keyring import Keyring
-
-T = TypeVar("T")
 
 MANIFEST_FILE = "environment.json"
 _DUMP_HINT = "use a directory written by `configdb-sync admin dump DIRECTORY`"
@@ -409,7 +404,7 @@ def _build_file_name(levels: LevelPath, data_source: str) -> str:
     return f"{prefix}.{digest[:12]}.json"
 
 
-def _read_file(path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
+def _read_file[T](path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
     try:
         return msgspec.convert(jsonvalues.loads(cipher.decrypt(path.read_bytes())), content_type)
     except OSError as error:

@@ -4,8 +4,6 @@ ConfigDB merges only top-level keys. Changing a nested key therefore writes the 
 top-level key.
 """
 
-from __future__ import annotations
-
 from configdb_sync.basics.common.jsonvalues import Document, Json, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.secret_patterns import may_be_secret
 from configdb_sync.basics.common.suggestions import suggest_names

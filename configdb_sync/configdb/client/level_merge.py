@@ -7,14 +7,9 @@ Each step replaces whole top-level keys. Nested mappings are not merged, keys ar
 position at which it first appeared. See "Effective data" in ``docs/reference/configdb-api.md``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 from configdb_sync.basics.common.names import LevelPath
-
-Value = TypeVar("Value")
 
 
 def list_merged_levels(levels: LevelPath) -> list[LevelPath]:
@@ -22,7 +17,7 @@ def list_merged_levels(levels: LevelPath) -> list[LevelPath]:
     return [levels[:depth] for depth in range(len(levels) + 1)]
 
 
-def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
+def merge_levels[Value](levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
     """Merge ``(values, overrides)`` pairs, root first, into one document.
 
     The mappings normally contain JSON values. A caller that only compares results can pass the values' digests instead.
@@ -34,7 +29,7 @@ def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]
     return merged
 
 
-def merge_with_origins(
+def merge_with_origins[Value](
     levels: Iterable[tuple[str, Mapping[str, Value], Mapping[str, Value]]],
 ) -> dict[str, tuple[Value, str]]:
     """Merge ``(level path, values, overrides)`` triples, root first, into ``{key: (value, level path)}``.

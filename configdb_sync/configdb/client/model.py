@@ -3,11 +3,9 @@
 The msgspec types also describe the server's responses. Unknown fields are ignored.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from operator import attrgetter
-from typing import Annotated, NamedTuple, TypeAlias
+from typing import Annotated, NamedTuple
 
 import msgspec
 
@@ -102,9 +100,9 @@ class Etags(msgspec.Struct, frozen=True):
     effective: str
 
 
-EtagsByDefinition: TypeAlias = dict[Annotated[int, msgspec.Meta(ge=0)], Etags]
+EtagsByDefinition = dict[Annotated[int, msgspec.Meta(ge=0)], Etags]
 
-LookupResult: TypeAlias = dict[str, tuple[Json, str]]
+LookupResult = dict[str, tuple[Json, str]]
 """For each top-level key, its effective value and the path of the level that supplies it."""
 
 

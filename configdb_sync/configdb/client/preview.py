@@ -1,7 +1,5 @@
 """A read-only view of ConfigDB in which some documents are replaced, for previewing a change."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from configdb_sync.basics.common.jsonvalues import Json

@@ -1,7 +1,5 @@
 """Parse user input as a given type, such as ``int``, and render values as plain text, JSON or YAML."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """The request and response bodies of the ConfigDB API. Field names and their order are part of the API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """The WSGI application of the ConfigDB server, and the function that serves it."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -9,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
+from wsgiref.types import StartResponse, WSGIEnvironment
 
 from werkzeug.exceptions import HTTPException
 from werkzeug.wrappers import Request, Response
@@ -53,10 +52,10 @@ from configdb_sync.infrastructure.web.errors import (
     http_error,
 )
 from configdb_sync.infrastructure.web.requests import check_unique_names, get_client_address
+lazy from configdb_sync.infrastructure.policy import enforcer
+lazy from configdb_sync.infrastructure.web.service import check_exposure, run_service
 
 if TYPE_CHECKING:
-    from _typeshed.wsgi import StartResponse, WSGIEnvironment
-
     from configdb_sync.infrastructure.http.listen_address import ListenAddress
     from configdb_sync.infrastructure.policy.enforcer import Policy
     from configdb_sync.infrastructure.web.service import TransportOptions
@@ -230,10 +229,6 @@ def create_app(
             instead of being converted to an HTTP response.
     """
     if policy is None and not isinstance(access, OpenAccess):
-        # Imported here because oslo.policy is slow to load. CLI commands do not need a policy: they use open access,
-        # which treats every caller as an operator.
-        from configdb_sync.infrastructure.policy import enforcer
-
         policy = enforcer.Policy(SystemClock(), build_default_rules())
     database = open_configdb(database_url, connections=connections)
     return ConfigDBApplication(
@@ -273,9 +268,6 @@ def check_settings(settings: ServerSettings) -> None:
         SettingsError: The settings would expose passwords on the network.
         StateError: The database cannot be used.
     """
-    # Imported here because the in-process server does not need Tornado.
-    from configdb_sync.infrastructure.web.service import check_exposure
-
     check_exposure(settings.listen, settings.transport, unauthenticated=settings.unauthenticated)
     open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
 
@@ -289,9 +281,6 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
         SettingsError: The settings would expose passwords, or the address cannot be bound.
         StateError: The database cannot be used.
     """
-    # Imported here because the in-process server does not need Tornado.
-    from configdb_sync.infrastructure.web.service import run_service
-
     listen, options = settings.listen, settings.transport
     check_settings(settings)
 

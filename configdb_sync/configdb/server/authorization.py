@@ -4,11 +4,9 @@ A policy rule is evaluated using only the caller and the URL, before the request
 therefore does not reveal whether the object exists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sqlalchemy import Connection, select
 
@@ -19,9 +17,7 @@ from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.configdb.server.routes import ConfigDBRoute
 from configdb_sync.infrastructure.policy.rules import ConfigDBRule
 from configdb_sync.infrastructure.web.access import Caller, build_forbidden_error
-
-if TYPE_CHECKING:
-    from configdb_sync.infrastructure.policy.enforcer import Policy
+lazy from configdb_sync.infrastructure.policy.enforcer import Policy
 
 
 def authorize(

@@ -4,8 +4,6 @@ Each block is stored once, and is deleted when no document version refers to it.
 storage format.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ A resource definition is a data source, and a component is a group of definition
 by ID.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import UNSET

@@ -8,8 +8,6 @@ The digest of each key's value is stored next to the body. With these digests, t
 document to compute the ETag of merged data or to determine the effect of an override.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -7,13 +7,11 @@ An example is ``nodes/2/resources/globals/values``. As in tuning-box, a path has
 - ``values`` or ``overrides``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, TypeAlias, cast
+from typing import Any, Literal, cast
 
 from sqlalchemy import BigInteger, Connection, Row, Select, Text, bindparam, func, select, true
 
@@ -31,7 +29,7 @@ MAX_ID = 2**63 - 1
 UNUSED_ID = -1
 """Replaces an out-of-range ID in a query, which then matches no row."""
 
-Kind: TypeAlias = Literal["values", "overrides"]
+type Kind = Literal["values", "overrides"]
 
 ROOT = ("", "")
 """The level name and level value under which an environment's root documents are stored."""

@@ -4,8 +4,6 @@ A *chain* is the list of levels from the root down to a given level. The term is
 levels.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Handlers for values, overrides, effective (merged) data, version history and ETag listings."""
 
-from __future__ import annotations
-
 import functools
 from collections import defaultdict
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Handlers for environments and their hierarchy levels."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from msgspec import UNSET

@@ -1,7 +1,5 @@
 """The errors with which the server rejects a request. ``app.STATUS_CODES`` maps them to HTTP status codes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from configdb_sync.errors import ConfigDBError

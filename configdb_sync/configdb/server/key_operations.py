@@ -5,8 +5,6 @@ As in tuning-box, the parents of a key must exist. A list index is an integer or
 Every invalid path raises ``KeyPathError``, including a path with a non-numeric list index.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Callable, Sequence

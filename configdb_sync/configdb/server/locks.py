@@ -17,17 +17,13 @@ because it allows only one writer at a time. All writes go through the functions
 passed to these functions must be safe to run again from the start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TypeVar
 
 from sqlalchemy import Connection, Integer, bindparam, func, select
 
 from configdb_sync.infrastructure.store.database import Database
 
-Result = TypeVar("Result")
-Callback = Callable[[Connection], Result]
+type Callback[Result] = Callable[[Connection], Result]
 
 _CATALOG_KEY, _ENVIRONMENT_KEY = 0x636F6E66, 0x636F6E67
 """The first key of each PostgreSQL advisory lock. The values are arbitrary but must match in all processes."""
@@ -39,7 +35,7 @@ _STRUCTURE_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _EXCLUSIVE(_ENVIRONMENT_KEY,
 _CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
 
 
-def run_document_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
+def run_document_transaction[Result](database: Database, environment_id: int, callback: Callback[Result]) -> Result:
     """Run ``callback`` in a transaction that changes documents.
 
     The environment's levels, components and resource definitions cannot change until the transaction ends.
@@ -50,12 +46,12 @@ def run_document_transaction(database: Database, environment_id: int, callback: 
     )
 
 
-def run_environment_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
+def run_environment_transaction[Result](database: Database, environment_id: int, callback: Callback[Result]) -> Result:
     """Run ``callback`` in a transaction that has exclusive access to one environment."""
     return database.write(callback, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment_id)}))
 
 
-def run_catalog_transaction(database: Database, callback: Callback[Result]) -> Result:
+def run_catalog_transaction[Result](database: Database, callback: Callback[Result]) -> Result:
     """Run ``callback`` in a transaction that excludes all other writers."""
     return database.write(callback, locks=(_CATALOG_LOCK, {}))
 

@@ -1,13 +1,10 @@
 """The request object that handlers receive, and helpers to build their responses."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TypeVar
 from urllib.parse import unquote_to_bytes
 
 import msgspec
@@ -37,8 +34,6 @@ from configdb_sync.infrastructure.web.requests import (
     read_preconditions,
 )
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines, encode_json_body, json_response
-
-Result = TypeVar("Result")
 
 RUN_HEADER = "X-Configdb-Run"
 COMMENT_HEADER = "X-Configdb-Comment"
@@ -124,7 +119,7 @@ class ConfigDBRequest:
         series = path.resource, path.kind
         return self._parse_body(lambda text: self.content_reader.read(series, text))
 
-    def _parse_body(self, parse: Callable[[str], Result]) -> Result:
+    def _parse_body[Result](self, parse: Callable[[str], Result]) -> Result:
         text = self._read_body_text()
         check_value_count(text, "the body")
         try:
@@ -150,7 +145,7 @@ class ConfigDBRequest:
         except UnicodeDecodeError as error:
             raise http_error(400, f"the body is not valid UTF-8 at byte {error.start + 1}") from None
 
-    def query(self, callback: Callable[[Connection], Result]) -> Result:
+    def query[Result](self, callback: Callable[[Connection], Result]) -> Result:
         """Run ``callback`` on a consistent snapshot of the database."""
         if self.snapshot is not None:
             return callback(self.snapshot)
@@ -166,7 +161,7 @@ class ConfigDBRequest:
         """
         try:
             yield
-        except (HTTPError, RequestError):
+        except HTTPError, RequestError:
             self.query(check_exists)
             raise
 
@@ -186,7 +181,7 @@ class ConfigDBRequest:
         )
 
 
-def convert_body(body: Json, body_type: type[Result]) -> Result:
+def convert_body[Result](body: Json, body_type: type[Result]) -> Result:
     """Convert a parsed body to one of the request types in ``api_types``. Raises ``RequestError``."""
     try:
         return msgspec.convert(body, body_type)

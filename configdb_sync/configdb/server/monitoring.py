@@ -1,7 +1,5 @@
 """Handlers for the API root, the health check and the metrics endpoint."""
 
-from __future__ import annotations
-
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.infrastructure.web.errors import http_error

@@ -1,7 +1,5 @@
 """Lists the override documents of an environment, without loading any of them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -10,8 +10,6 @@ The rendered blocks are listed in the node's *ledger*, an internal document that
 ``core/overrides/ledger.py``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Annotated

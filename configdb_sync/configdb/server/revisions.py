@@ -1,7 +1,5 @@
 """Counts the writes to an environment's documents, so that one request shows whether anything has changed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The route table of the ConfigDB API, compatible with tuning-box. Each route specifies its policy rule."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any

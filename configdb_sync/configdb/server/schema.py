@@ -10,8 +10,6 @@ share them (see the ``contents`` module). A block's address is the SHA-256 of it
 address is an HMAC that does not change when the encryption key is rotated.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

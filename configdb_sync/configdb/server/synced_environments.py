@@ -4,8 +4,6 @@ The server has no knowledge of nodes or rules, so it delegates node lookup and o
 environment that has never been synced behaves as it does in tuning-box.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from dataclasses import replace

@@ -6,8 +6,6 @@ word for an environment.) The *peers* of a node are the other nodes that share o
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 The *rollout history* consists of the rollout journal, the holds, the failed values and the unverified changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import cache

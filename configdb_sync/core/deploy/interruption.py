@@ -12,8 +12,6 @@ running Fuel tasks       waits and checks the batch, then stops     the same
 =======================  =========================================  ======================
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

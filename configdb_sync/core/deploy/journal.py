@@ -3,8 +3,6 @@
 The journal records the batch that is in progress, and the services that previous batches left stopped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

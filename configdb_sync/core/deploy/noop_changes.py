@@ -4,8 +4,6 @@ The messages can quote any value that a manifest manages, including secrets that
 value is therefore masked unless it is known to be harmless. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,12 +1,10 @@
 """Data classes for a rollout plan and its inputs. The ``prepare`` package builds the plan."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.sorting import natural_sort_key
@@ -117,7 +115,7 @@ class ChangedKey:
         )
 
 
-ValueKind: TypeAlias = Literal["value", "default", "absent", "unknown", "fuel"]
+type ValueKind = Literal["value", "default", "absent", "unknown", "fuel"]
 """The kind of value that a plan shows.
 
 ``default`` is the service's default for an option that is not set in its file. ``fuel`` means that Fuel tasks will

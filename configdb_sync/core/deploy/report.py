@@ -1,11 +1,8 @@
 """The result of a rollout, including its errors and exit code. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.masking import Masker
@@ -23,8 +20,6 @@ from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
-
-T = TypeVar("T")
 
 RETRY_HINT = "run `configdb-sync deploy` again"
 
@@ -54,7 +49,7 @@ class DegradedClusterError(UnsafeError):
     """A node was not deployed, because another member of its cluster is offline or unhealthy."""
 
 
-def unwrap_results(results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
+def unwrap_results[T](results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
     """Return the results by node ID, or raise ``RolloutFailedError`` if any node failed.
 
     ``action`` describes the operation for the error message, for example "list the services".

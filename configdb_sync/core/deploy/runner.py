@@ -8,8 +8,6 @@ starts (see ``admission``). The rollout journal records only the current batch. 
 determines the remaining work.
 """
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Run the planning steps for the nodes that were selected for a rollout."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, replace

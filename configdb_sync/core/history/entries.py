@@ -1,12 +1,10 @@
 """History entries: sync runs from the state database, and changes recorded in ConfigDB."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import Any, TypeAlias
+from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
@@ -54,7 +52,7 @@ def _mask_block(block: BlockChange, masker: Masker) -> BlockChange:
     return block if key == block.key else replace(block, key=key)
 
 
-Entry: TypeAlias = StoredRun | ChangeEntry
+type Entry = StoredRun | ChangeEntry
 
 
 @dataclass(frozen=True)

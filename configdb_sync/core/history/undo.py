@@ -1,7 +1,5 @@
 """Undo a change from the history, and record the undo as a new history entry."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace

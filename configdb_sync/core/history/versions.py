@@ -1,7 +1,5 @@
 """List and compare the stored versions of a raw document, including versions written by other tools."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import cached_property
 

@@ -3,8 +3,6 @@
 This works even before the first sync.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -68,5 +66,5 @@ def _read_facts(snapshot: NodeSnapshot, reader: HieraReader) -> NodeFacts | None
         layout = detect_layout(snapshot.files)
         paths = [path for path in layout.base_files if path in snapshot.files]
         return extract_facts(layout, {path: reader.read(snapshot.files[path].content).values for path in paths})
-    except (NodeError, DocumentError):
+    except NodeError, DocumentError:
         return None

@@ -1,7 +1,5 @@
 """Parse key paths, and use them to read or replace nested values."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 

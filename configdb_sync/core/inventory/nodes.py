@@ -1,7 +1,5 @@
 """The nodes of an environment, and the resolver for their names and roles."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

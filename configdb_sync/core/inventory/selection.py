@@ -1,14 +1,12 @@
 """Parse the ``node`` and ``role`` arguments, which select nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.errors import SettingsError
 
-Names: TypeAlias = str | int | Iterable[str | int]
+type Names = str | int | Iterable[str | int]
 """One or more roles or nodes. A node is specified by ID, ``node-<ID>``, FQDN, host name or its name in the Fuel UI."""
 
 

@@ -4,8 +4,6 @@ The node index is stored under one key of the environment's bookkeeping document
 data. The index is only a cache. A node that is not indexed is identified from its uploaded values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -105,7 +103,7 @@ def read_remembered_data_sources(bookkeeping: Document) -> list[str]:
     try:
         entries = msgspec.convert(bookkeeping.get(_REMEMBERED_KEY, []), list[str])
         check_entries(entries)
-    except (msgspec.ValidationError, SettingsError):
+    except msgspec.ValidationError, SettingsError:
         return []
     return entries
 

@@ -9,8 +9,6 @@ A batch is written before the rules document drops its changes, and becomes vali
 writes therefore neither loses nor repeats a change, and new rules never inherit the archive of lost or deleted rules.
 """
 
-from __future__ import annotations
-
 import base64
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -146,6 +144,6 @@ def _unpack(first_revision: int, stored: Json) -> list[ArchivedChange]:
     try:
         body = decompress_json(base64.b64decode(stored["packed"]))
         return msgspec.convert(body["changes"], list[ArchivedChange])
-    except (LookupError, TypeError, ValueError, msgspec.ValidationError):
+    except LookupError, TypeError, ValueError, msgspec.ValidationError:
         _LOG.warning("skipped a damaged part of the history in ConfigDB, which starts at change %d", first_revision)
         return []

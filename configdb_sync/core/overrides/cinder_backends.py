@@ -6,8 +6,6 @@ not inherit them from ``DEFAULT``. A driver reads ``DEFAULT`` only if ``enabled_
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from configdb_sync.basics.common.wording import sanitize_line

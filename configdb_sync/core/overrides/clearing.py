@@ -1,7 +1,5 @@
 """Remove all of an environment's overrides in a single change, for example before uninstalling."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from configdb_sync.configdb.client.model import OVERRIDES

@@ -16,8 +16,6 @@ needs the nodes' data. Every read converts a document in memory, and the next wr
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace

@@ -5,8 +5,6 @@ same reason, do not log ``str(rule)`` or ``NodeState.cause``. Rules are identifi
 ``override list`` and by their scope.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ trigger the task. A value that was derived from an override therefore remains in
 removed, until the task runs again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import lru_cache

@@ -8,8 +8,6 @@ The reason is that the merged data may contain ``ensure: absent`` for an option 
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal

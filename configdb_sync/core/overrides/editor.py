@@ -3,15 +3,13 @@
 The editor also stores the holds, which keep a change from the nodes that its rollout has not reached.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from itertools import chain, islice
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.blocks import LargeBlockCache
@@ -54,7 +52,7 @@ from configdb_sync.core.overrides.warnings import (
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 
-Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
+type Edit = Callable[[RuleSet], Iterable[Rule | Proposal]]
 """A function that takes the current rules and returns all rules that should exist afterward.
 
 The function is called again if another process changes the rules concurrently.

@@ -1,7 +1,5 @@
 """Compute the new list of rules for the set, move and unset operations. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Parse and format expiry times."""
 
-from __future__ import annotations
-
 from datetime import UTC, date, datetime
 
 from configdb_sync.basics.common.times import parse_future_time

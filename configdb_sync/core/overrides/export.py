@@ -1,7 +1,5 @@
 """Turn rules into the entries of an overrides file."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """The values that a rollout tries to deploy, and the record of those that have failed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

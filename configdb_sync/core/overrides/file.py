@@ -3,15 +3,13 @@
 The format is described in docs/reference/overrides.md. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
 from datetime import date
 from pathlib import Path
-from typing import Annotated, Any, Literal, TypeVar, cast, get_type_hints
+from typing import Annotated, Any, Literal, cast, get_type_hints
 
 import msgspec
 from msgspec import UNSET, Meta
@@ -39,8 +37,6 @@ _COPIED_FIELDS = [member for member in fields(Rule) if member.name not in _TRANS
 The list is computed so that the file format automatically includes any field that is added to ``Rule``.
 """
 
-_StructT = TypeVar("_StructT", bound=msgspec.Struct)
-
 
 @dataclass(eq=False)
 class InvalidFileError(SettingsError):
@@ -62,14 +58,14 @@ class Reference(msgspec.Struct, frozen=True, omit_defaults=True):
         return f"the file {self.file}" if self.file else f"the variable {self.env}"
 
 
-def _add_copied_fields(base: type[_StructT]) -> type[_StructT]:
+def _add_copied_fields[StructT: msgspec.Struct](base: type[StructT]) -> type[StructT]:
     """Return a subclass of the same name that also has ``_COPIED_FIELDS``, with their types and defaults."""
     types = get_type_hints(Rule, include_extras=True)
     declarations = [(member.name, types[member.name], member.default) for member in _COPIED_FIELDS]
     subclass = msgspec.defstruct(
         base.__name__, declarations, bases=(base,), module=__name__, namespace={"__doc__": base.__doc__}, kw_only=True
     )
-    return cast("type[_StructT]", subclass)
+    return cast("type[StructT]", subclass)
 
 
 @_add_copied_fields

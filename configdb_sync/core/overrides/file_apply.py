@@ -1,7 +1,5 @@
 """Read, validate and apply an overrides file, and resolve its file and variable references."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ A file *manages* the rules that it has set. It *takes over* a rule that was prev
 command line. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

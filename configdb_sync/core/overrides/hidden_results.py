@@ -6,8 +6,6 @@ contains ``neutron_config``, Hiera prefers that file, and an override of ``quant
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

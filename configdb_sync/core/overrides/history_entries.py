@@ -1,11 +1,9 @@
 """The entries in the history of an environment's overrides."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -27,7 +25,7 @@ Neither number is configurable, because all masters and users share the history.
 """
 
 
-BlockID: TypeAlias = tuple[str, LevelPath, str, str]
+type BlockID = tuple[str, LevelPath, str, str]
 """A block's data source, its levels, the kind of its document, and its key."""
 
 

@@ -18,13 +18,10 @@ change, but needs ``--retry`` for a failed value. The ``holds`` module describes
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
-from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths
 from configdb_sync.basics.common.masking import Masker
@@ -43,7 +40,7 @@ from configdb_sync.core.overrides.service_options import strip_ensure_present
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE
 
-KeyDigests: TypeAlias = Mapping[str, Mapping[KeyPath, str]]
+type KeyDigests = Mapping[str, Mapping[KeyPath, str]]
 """The digests that identify the keys' values (see ``KeyDeployment.digest``), by node ID and key."""
 
 _LOG = logging.getLogger(__name__)

@@ -15,8 +15,6 @@ on ``render``, so they cannot bypass it. The ``hold_editor`` module creates and 
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace

@@ -5,8 +5,6 @@ distinguished from raw overrides. It also records the values in the node's files
 a key is pending or synced. A ledger contains only digests, never the values themselves.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Collection
 from contextlib import suppress

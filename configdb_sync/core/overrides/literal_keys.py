@@ -7,8 +7,6 @@ manifest could read the key.
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

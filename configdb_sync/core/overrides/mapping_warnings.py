@@ -4,11 +4,8 @@ Such an override drops the nested keys that it lacks, and freezes the values tha
 I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.masking import Masker
@@ -19,7 +16,7 @@ from configdb_sync.core.overrides.node_data import NodeData, RawOverride
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 
-NodeWarnings: TypeAlias = Iterator[tuple[OverrideWarning, list[str]]]
+type NodeWarnings = Iterator[tuple[OverrideWarning, list[str]]]
 """Warnings, each with the IDs of the affected nodes."""
 
 

@@ -1,11 +1,9 @@
 """The input for rendering a node: its base values, its Hiera hierarchy and its current overrides."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.basics.common.names import LevelPath, format_level_path
@@ -23,10 +21,10 @@ from configdb_sync.core.overrides.derived_values import (
 )
 from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, Ledger, compute_digest
 
-Documents: TypeAlias = Mapping[str, Document]
+type Documents = Mapping[str, Document]
 """Documents by data source."""
 
-LevelDocuments: TypeAlias = Sequence[tuple[Document, Document]]
+type LevelDocuments = Sequence[tuple[Document, Document]]
 """The (values, overrides) pairs of one data source at consecutive levels, ending with the node's level."""
 
 

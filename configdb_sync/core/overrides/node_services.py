@@ -11,10 +11,7 @@ uncertain, the option is omitted until a sync finds the file.
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
-from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.hiera.data_source_config import PLUGIN_ENTRIES_KEY
@@ -23,7 +20,7 @@ from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.service_options import normalize_type
 
-_TypesByRole: TypeAlias = Mapping[str, tuple[str, ...]]
+type _TypesByRole = Mapping[str, tuple[str, ...]]
 
 _CORE_TYPES: _TypesByRole = {
     "controller": (

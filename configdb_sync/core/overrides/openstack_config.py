@@ -6,8 +6,6 @@ around the resources. Nailgun's API and Fuel's test templates omit that key, so 
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import Json

@@ -4,8 +4,6 @@ The caller collects the definitions and the current configuration files from the
 information into warnings and error messages, and performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 The cache file does not contain option values, and can be deleted at any time.
 """
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 
@@ -21,7 +19,7 @@ def read_name_problems(path: Path) -> dict[str, dict[str, str]]:
     """Return the cached warnings by node ID and option name, or an empty dict if the file is missing or invalid."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=dict[str, dict[str, str]])
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
 
 

@@ -13,8 +13,6 @@ Fuel omits the block of a disabled plugin, but overrides of its settings remain.
 names in the ``bookkeeping`` data source. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator

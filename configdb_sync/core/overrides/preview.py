@@ -1,7 +1,5 @@
 """Collect the value changes and warnings for ``OverrideEditor.preview``. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 

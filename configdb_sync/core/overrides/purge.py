@@ -3,8 +3,6 @@
 This module bypasses ``OverrideEditor.change``, because that method would keep the removed values in the history.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet

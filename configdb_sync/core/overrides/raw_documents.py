@@ -3,8 +3,6 @@
 An edit is previewed, written and recorded in the history. The rules are then rendered again.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

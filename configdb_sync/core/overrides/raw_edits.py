@@ -3,8 +3,6 @@
 The functions expect levels from ``RawDocuments.resolve_levels``, and raise the same errors as ``RawEditor.write``.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

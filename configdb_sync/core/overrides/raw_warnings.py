@@ -5,11 +5,8 @@ The messages do not say how to set a rule, because that depends on the interface
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker, contains_mask
@@ -30,7 +27,7 @@ from configdb_sync.core.overrides.rules import Scope
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 
-Warnings: TypeAlias = Mapping[OverrideWarning, list[str]]
+type Warnings = Mapping[OverrideWarning, list[str]]
 """Warnings, each mapped to the IDs of the affected nodes."""
 
 _KINDS_AVOIDED_BY_RULES = frozenset(

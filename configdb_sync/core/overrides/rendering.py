@@ -9,8 +9,6 @@ node's values.
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -18,7 +16,6 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, cached_property
 from itertools import combinations
-from typing import TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -39,7 +36,7 @@ from configdb_sync.errors import ConcurrentChangeError
 NEW_KEY_SOURCE = "override/node"
 """The data source that receives service options and new top-level keys."""
 
-Blocks: TypeAlias = dict[str, Json]
+type Blocks = dict[str, Json]
 """The values of one top-level key, by data source."""
 
 

@@ -1,7 +1,5 @@
 """Move a node's rules to the node that replaces it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

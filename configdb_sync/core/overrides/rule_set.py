@@ -1,13 +1,10 @@
 """The versioned document that stores an environment's rules with their history, holds and failed values."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
 from functools import cached_property
-from typing import TypeVar
 
 import msgspec
 
@@ -21,8 +18,6 @@ from configdb_sync.core.overrides.history_entries import MAX_HISTORY, MAX_KEPT_C
 from configdb_sync.core.overrides.holds import Hold
 from configdb_sync.core.overrides.rules import Override, Rule, Scope, select_active_rules
 from configdb_sync.errors import ConfigDBError
-
-_T = TypeVar("_T")
 
 _FIELD_NAMES_KEY = "rule_fields"
 """The key under which the rules document lists the field names of its rules, so that damage can be detected."""
@@ -179,7 +174,7 @@ def check_rule_fields(document: Document, rules: Iterable[Document]) -> None:
     raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule has missing or extra fields")
 
 
-def parse_stored(value: object, stored_type: type[_T]) -> _T:
+def parse_stored[T](value: object, stored_type: type[T]) -> T:
     """Parse the rules document, or a part of it. Raises ``DamagedRulesError``."""
     try:
         return msgspec.convert(value, stored_type)

@@ -1,12 +1,10 @@
 """Override rules, and the scopes that select their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
-from typing import Annotated, Literal, TypeAlias, get_args
+from typing import Annotated, Literal, get_args
 
 import msgspec
 
@@ -20,10 +18,10 @@ from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.service_options import iter_option_parameters
 
-ScopeKind: TypeAlias = Literal["all", "role", "node"]
+ScopeKind = Literal["all", "role", "node"]
 """The kinds of scope, from the lowest precedence to the highest."""
 
-Timestamp: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
+Timestamp = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
 @dataclass(frozen=True)
@@ -46,7 +44,7 @@ class Scope:
 ALL_NODES = Scope("all")
 
 
-RuleID: TypeAlias = tuple[Scope, KeyPath, bool]
+type RuleID = tuple[Scope, KeyPath, bool]
 """A rule's scope, its key and whether it is temporary. An environment has at most one rule per ID."""
 
 
@@ -213,7 +211,7 @@ class Rule:
         )
 
 
-Override: TypeAlias = Rule | RawOverride
+type Override = Rule | RawOverride
 
 
 def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:

@@ -10,8 +10,6 @@ The following values are masked, together with any copies of them:
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 import msgspec

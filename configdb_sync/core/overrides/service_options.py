@@ -6,14 +6,12 @@ The key is nested by Puppet resource type, resource title and parameter, as in
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from decimal import Decimal
 from difflib import get_close_matches
 from fnmatch import fnmatchcase
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -46,7 +44,7 @@ _KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values
 PRESENT = "present"
 """The ``ensure`` value that is added automatically when a rule sets a service option."""
 
-OptionTexts: TypeAlias = tuple[str, ...]
+type OptionTexts = tuple[str, ...]
 """An option's values in a configuration file: the text after ``=`` on each line. Empty if the option is not set."""
 
 _SERVICE_DEFAULT = "<SERVICE DEFAULT>"

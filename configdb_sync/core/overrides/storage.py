@@ -5,8 +5,6 @@ the reserved ``bookkeeping`` data source. The rules are at the environment level
 level. This layout avoids an additional data source, which tuning-box 0.1.0 could not add to an existing environment.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping

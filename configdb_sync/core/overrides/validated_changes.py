@@ -3,13 +3,10 @@
 This module controls the flow. ``option_validation`` turns the nodes' responses into errors and warnings.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.overrides import option_validation
@@ -22,10 +19,8 @@ from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
 from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
 
-ResultT = TypeVar("ResultT", bound=ChangeResult)
 
-
-def check_and_change(
+def check_and_change[ResultT: ChangeResult](
     change: Callable[..., ResultT],
     inspect_options: Callable[[OptionQueries], OptionInspection],
     cache_file: Path,

@@ -1,7 +1,5 @@
 """Read-only access to an environment's overrides and their state on each node."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

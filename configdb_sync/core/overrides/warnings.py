@@ -3,8 +3,6 @@
 The warnings appear in the output of plans, syncs, the watcher and the override commands.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass

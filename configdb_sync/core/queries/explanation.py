@@ -3,8 +3,6 @@
 The documents are listed in the order in which Hiera searches them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -174,7 +172,7 @@ def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, 
     try:
         masked_document = {path[0]: _look_up_block(settings, path[0], merge, masker.mask).value}
         return masker.mask(path, edits.get_value(masked_document, path))
-    except (HieraLookupError, edits.NoSuchKeyError):
+    except HieraLookupError, edits.NoSuchKeyError:
         # The lookup needs a key whose name is itself a secret and has been masked. Mask the whole value instead.
         return masker.format_placeholder(edits.get_value({path[0]: block}, path))
 

@@ -1,7 +1,5 @@
 """Look up a key on one or more nodes in the same way as Puppet."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext

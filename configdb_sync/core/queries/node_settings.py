@@ -1,7 +1,5 @@
 """Read node settings from ConfigDB or from Hiera files, and order them by the node's Hiera hierarchy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice

@@ -1,7 +1,5 @@
 """Look up several keys on many nodes, for a tool that needs the values that Puppet reads."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

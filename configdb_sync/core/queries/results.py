@@ -1,11 +1,9 @@
 """The result types of ``lookup``, ``find`` and ``compare``."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.truth import NoTruthValue
@@ -15,8 +13,6 @@ from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.search import KeyMatch
 from configdb_sync.core.queries.stored_keys import StoredKey
 from configdb_sync.errors import SettingsError
-
-MatchT = TypeVar("MatchT", KeyMatch, StoredKey)
 
 
 class MissingKeyError(SettingsError):
@@ -85,7 +81,7 @@ class LookupResult(NoTruthValue):
 
 
 @dataclass(frozen=True)
-class SearchResult(NoTruthValue, Generic[MatchT]):
+class SearchResult[MatchT: (KeyMatch, StoredKey)](NoTruthValue):
     """The keys that match a search, with secrets masked. ``notes`` reports any missing or skipped nodes."""
 
     _truth_hint = "`matches`"

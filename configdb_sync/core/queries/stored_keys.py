@@ -1,7 +1,5 @@
 """Search an environment's stored values and overrides, to show at which levels a key is set."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace

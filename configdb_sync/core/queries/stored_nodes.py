@@ -1,7 +1,5 @@
 """Search and compare the node settings stored in ConfigDB."""
 
-from __future__ import annotations
-
 import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -25,7 +23,7 @@ from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
 from configdb_sync.core.queries.node_values import NodeLookups, NodeValuesPage, look_up_values
-from configdb_sync.core.queries.results import Comparison, MatchT, MissingKeyError, SearchResult
+from configdb_sync.core.queries.results import Comparison, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
 from configdb_sync.core.readers.model import ReaderMap
@@ -245,7 +243,9 @@ def load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level
     return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1])
 
 
-def _mask_matches(matches: Iterable[MatchT], pattern: Pattern, masker: Masker) -> tuple[MatchT, ...]:
+def _mask_matches[MatchT: (KeyMatch, StoredKey)](
+    matches: Iterable[MatchT], pattern: Pattern, masker: Masker
+) -> tuple[MatchT, ...]:
     """Return the matches with secrets masked.
 
     A wildcard match is omitted if its value was identified as a secret later in the search.

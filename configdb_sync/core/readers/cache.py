@@ -3,8 +3,6 @@
 The cache file can safely be deleted at any time.
 """
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 
@@ -49,7 +47,7 @@ def read_cache(path: Path) -> CachedScan | None:
     """Return the cached scan, or None if it is missing, damaged or from another release."""
     try:
         scan = msgspec.json.decode(path.read_bytes(), type=CachedScan)
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return None
     return scan if scan.version == _VERSION else None
 

@@ -3,13 +3,10 @@
 The metadata of every accessed path is recorded, so that later changes can be detected without rereading the files.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import stat
 from collections.abc import Mapping
-from typing import TypeAlias
 
 import msgspec
 
@@ -20,7 +17,7 @@ NODE_MODULES = "/etc/puppet/modules"
 
 _MAX_FILE_BYTES = 1 << 20
 
-FileStamp: TypeAlias = tuple[int, int, int, int] | None
+type FileStamp = tuple[int, int, int, int] | None
 """A path's inode number, size, mtime and ctime, or None if the path does not exist."""
 
 
@@ -76,7 +73,7 @@ class ManifestFiles:
                 with os.scandir(path) as entries:
                     names = sorted((entry.name, entry.is_dir(follow_symlinks=False)) for entry in entries)
                 self._listings[path] = {name: is_directory for name, is_directory in names if name.isprintable()}
-            except (FileNotFoundError, NotADirectoryError, ValueError):
+            except FileNotFoundError, NotADirectoryError, ValueError:
                 pass
             except OSError as error:
                 self.problems.append(f"cannot read {escape_name(path)}: {error.strerror}")
@@ -116,6 +113,6 @@ def read_stamp(path: str) -> FileStamp:
     """Return the metadata used to detect changes to a file or directory. Symbolic links are followed."""
     try:
         file_stat = os.stat(path)  # noqa: PTH116
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return file_stat.st_ino, file_stat.st_size, file_stat.st_mtime_ns, file_stat.st_ctime_ns

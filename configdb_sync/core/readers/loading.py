@@ -1,7 +1,5 @@
 """Find the manifests to scan, and scan them unless the cache is current."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 
@@ -13,6 +11,7 @@ from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.readers.tasks import TaskList, read_task_files
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin.fuel_settings import Master
+lazy from configdb_sync.core.readers.scan import scan_tasks
 
 _NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
 
@@ -75,8 +74,6 @@ def _scan_if_changed(
     """
     if cached_scan is not None and cached_scan.is_current(locations, nailgun_tasks):
         return cached_scan.reader_map
-    # Imported here to avoid loading the Pygments lexers unless a scan is needed.
-    from configdb_sync.core.readers.scan import scan_tasks
 
     files = ManifestFiles()
     reader_map = scan_tasks(files, locations, nailgun_tasks or read_task_files(files, locations.modules))

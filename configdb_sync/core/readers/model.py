@@ -5,8 +5,6 @@ key in it. The map can show that a task may read a key, or that no reader was fo
 key is used or that it is unused.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from enum import StrEnum
@@ -216,7 +214,7 @@ def is_valid_pattern(pattern: str) -> bool:
     """Return whether ``is_role_match`` accepts a pattern."""
     try:
         is_role_match(pattern, "")
-    except (re.error, OverflowError, RecursionError):
+    except re.error, OverflowError, RecursionError:
         return False
     return True
 

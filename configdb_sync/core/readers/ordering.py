@@ -6,8 +6,6 @@ The graph ignores which nodes a task runs on. It can therefore have more relatio
 so a task may be considered late by mistake, but not the other way around.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 

@@ -3,8 +3,6 @@
 The code is only parsed, never evaluated.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -3,14 +3,11 @@
 Names are resolved by the rules of Puppet 3.
 """
 
-from __future__ import annotations
-
 import functools
 import posixpath
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations, UnreadableFileError
 from configdb_sync.core.readers.model import HieraCall, ReaderMap, ScannedTask, find_hiera_files
@@ -22,8 +19,8 @@ _FUNCTION_DIRECTORIES = ("lib/puppet/parser/functions", "lib/puppet/functions")
 _MAX_NAME_DEPTH = 20
 _SOURCE_COMMAND = re.compile(r"^[ \t]*+(?:source|\.)[ \t]", re.MULTILINE)
 
-_Parser: TypeAlias = Callable[[str], FileReferences]
-_SourceFile: TypeAlias = tuple[str, _Parser]
+type _Parser = Callable[[str], FileReferences]
+type _SourceFile = tuple[str, _Parser]
 
 
 def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: TaskList) -> ReaderMap:

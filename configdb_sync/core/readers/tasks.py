@@ -3,8 +3,6 @@
 The definitions come from Nailgun, or from the task files in a Puppet modules directory.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Iterator
@@ -112,7 +110,7 @@ def describe_old_style_tasks(files: ManifestFiles, locations: ManifestLocations)
         path = f"{posixpath.dirname(directory)}/{_TASK_FILE_SUFFIX}"
         try:
             has_tasks = files.has_entry(path) and bool(load_yaml(files.read_text(path), unique_keys=False))
-        except (UnreadableFileError, ValueError):
+        except UnreadableFileError, ValueError:
             has_tasks = True
         if has_tasks:
             yield (
@@ -142,7 +140,7 @@ def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> Tas
         return task
     try:
         parameters = msgspec.convert(definition.parameters, _TaskParameters)
-    except (msgspec.ValidationError, UnicodeError):
+    except msgspec.ValidationError, UnicodeError:
         return msgspec.structs.replace(task, problem="its parameters are computed, or are not valid")
 
     def resolve(path: str) -> str:

@@ -1,7 +1,5 @@
 """Compare two documents key by key, with secrets masked."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Stop a sync if it runs out of time, loses its lock, or cannot reach the server."""
 
-from __future__ import annotations
-
 import math
 import re
 import threading

@@ -1,7 +1,5 @@
 """Run a sync while holding the environment lock, and update the sync history and approvals."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ A message may contain only node IDs, file paths, counts and fixed text. It must 
 messages. Even a key name can be a secret, and masking it would require extra requests whenever logging is enabled.
 """
 
-from __future__ import annotations
-
 import logging
 
 from configdb_sync.basics.common.wording import sanitize_line

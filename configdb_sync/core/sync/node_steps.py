@@ -1,7 +1,5 @@
 """Plan the sync of one node by running the read, attribute and decide steps, which make no changes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import cache, partial

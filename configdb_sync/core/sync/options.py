@@ -1,7 +1,5 @@
 """The options for a sync run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import Enum

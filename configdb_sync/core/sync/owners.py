@@ -1,7 +1,5 @@
 """The interface between a sync and the tenant registry."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Protocol
 

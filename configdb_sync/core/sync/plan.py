@@ -7,8 +7,6 @@ changes would differ from the reviewed changes. It checks this before it starts,
 ``ExpectedPlan``).
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

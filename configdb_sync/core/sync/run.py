@@ -4,13 +4,10 @@ Start at ``sync_node``, which takes one node through the four steps of the task 
 read sequentially and processed in parallel. Only a few nodes are in memory at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TypeVar
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.blocks import LargeBlockCache
@@ -60,8 +57,6 @@ from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.records import RecordStore, load_fqdns
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import Problem, RunJournal
-
-T = TypeVar("T")
 
 
 def sync_node(context: RunContext, files: NodeSnapshot | NodeError, on_plan: Callable[[NodeWork], None]) -> NodeReport:
@@ -401,7 +396,7 @@ class Run(RunInputs):
         )
 
 
-def process_nodes(
+def process_nodes[T](
     nodes: Nodes,
     node_ids: Sequence[str],
     process_node: Callable[[NodeSnapshot | NodeError], T],
@@ -451,7 +446,7 @@ def _read_until_deadline(
         yield next(snapshots)
 
 
-def _pop_finished_nodes(node_ids_by_future: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
+def _pop_finished_nodes[T](node_ids_by_future: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
     """Wait until a node finishes. Remove the finished futures, and yield each node's ID and result or error."""
     finished_futures, _ = wait(node_ids_by_future, return_when=FIRST_COMPLETED)
     for future in finished_futures:

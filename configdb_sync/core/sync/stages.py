@@ -7,8 +7,6 @@ Two kinds of problem can fail a stage: a node being deployed could receive wrong
 The stage log is world-readable, so it never contains values. Its last line tells the operator what to do next.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum

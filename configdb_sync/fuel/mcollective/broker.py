@@ -1,7 +1,5 @@
 """Broker connections: login, sending and receiving, failover within the pool, and a broker health check."""
 
-from __future__ import annotations
-
 import logging
 import re
 import socket

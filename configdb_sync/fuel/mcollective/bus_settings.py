@@ -5,8 +5,6 @@ relative to the directory of ``client.cfg``. These environment variables overrid
 ``STOMP_USER``, ``STOMP_PASSWORD``, and ``MCOLLECTIVE_RABBITMQ_POOL<N>_SSL_CERT`` and ``_SSL_KEY``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

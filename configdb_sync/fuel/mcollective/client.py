@@ -1,7 +1,5 @@
 """The RPC client: sends requests to agents, matches replies to nodes, and resends after a reconnect."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

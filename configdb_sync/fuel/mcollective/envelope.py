@@ -5,8 +5,6 @@ An envelope is a marshaled Ruby Hash whose body is itself a Marshal dump. The si
 signed.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import hashlib

@@ -3,8 +3,6 @@
 An oversized body is discarded, but its headers are kept so that the caller can see who sent it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field

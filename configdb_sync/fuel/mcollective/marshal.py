@@ -11,21 +11,19 @@ for each link, so that links cannot be used to evade the limit on values. The se
 full each time. Apart from that, it produces the same bytes as Ruby.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 from configdb_sync.errors import ConfigDBSyncError
 
-RubyValue: TypeAlias = Any
+type RubyValue = Any
 """None, bool, int, String, Symbol, a list of these, or a dict with String, Symbol or int keys.
 
 ``dumps`` also accepts str (a UTF-8 String), bytes (a binary String) and tuples.
 """
 
-RpcValue: TypeAlias = Any
+type RpcValue = Any
 """An action's input or output: None, bool, int, bytes, Symbol, or a list or dict of these. Inputs may also be str."""
 
 UTF_8 = "UTF-8"

@@ -1,10 +1,8 @@
 """The RPC interface and the outcomes that a call can have for each node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from configdb_sync.fuel.mcollective.marshal import RpcValue
 
@@ -46,7 +44,7 @@ class NoReply:
     reason: str
 
 
-Outcome: TypeAlias = Reply | ErrorReply | NoReply
+type Outcome = Reply | ErrorReply | NoReply
 
 
 class Rpc(Protocol):

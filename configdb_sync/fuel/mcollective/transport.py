@@ -7,8 +7,6 @@ In this transport, the calling thread does all I/O, and every wait has a timeout
 internals, so ``pyproject.toml`` sets an upper limit on the stomp.py version.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import select
@@ -124,7 +122,7 @@ def _receive_nonblocking(sock: socket.socket) -> bytes | None:
     """Return the available bytes, ``b""`` at EOF, or None if the read would block. Raises ``OSError``."""
     try:
         return sock.recv(CHUNK_BYTES)
-    except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+    except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
         return None
 
 
@@ -132,7 +130,7 @@ def _send_nonblocking(sock: socket.socket, content: memoryview) -> int:
     """Send as much as possible without blocking and return the number of bytes sent. Raises ``OSError``."""
     try:
         return sock.send(content[:CHUNK_BYTES])
-    except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+    except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
         return 0
 
 

@@ -7,12 +7,9 @@ Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, an e
 ``AccessError`` if Nailgun rejects the token.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TypeVar
 from urllib.parse import urlencode
 
 from configdb_sync.basics.common import urls
@@ -40,8 +37,6 @@ from configdb_sync.fuel.nailgun.model import (
 from configdb_sync.fuel.nailgun.transactions import TaskDefinition, TaskRun, Transaction
 from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.session import ApiCall
-
-T = TypeVar("T")
 
 NODES_PER_REQUEST = 20
 """The number of nodes to pass to one ``get_deployment_data`` call.
@@ -426,7 +421,7 @@ class NailgunClient:
         path = f"/api/notifications/{notification_id}"
         self.connection.send(ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
 
-    def get_cluster_resource(self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
+    def get_cluster_resource[T](self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
         """GET and parse an environment's subresource. Raises an error if the environment or resource is missing."""
         path = f"/api/clusters/{env}/{resource}"
         parsed_body = self.connection.get(path, parse)

@@ -1,7 +1,5 @@
 """Creates a Nailgun client from a URL, a CA file and credentials in environment variables."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Collection, Mapping
 from pathlib import Path
@@ -19,6 +17,7 @@ from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
 from configdb_sync.infrastructure.http.trust import Trust, is_server_certificate
 from configdb_sync.infrastructure.keystone.clouds import get_master_defaults
+lazy from configdb_sync.infrastructure.keystone import authentication
 
 MASTER_CERTIFICATE = Path("/var/lib/fuel/keys/master/nginx/nginx.crt")
 """The path of the web server's self-signed certificate on a Fuel master."""
@@ -109,11 +108,9 @@ def connect(
                 return None
             login_environ = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
         login_environ = {**login_environ, **get_master_defaults(login_environ, {get_host(base_url)})}
-        # Imported late, because loading keystoneauth takes longer than a small sync.
-        from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 
         keystone_trust = get_keystone_trust(trust, login_environ, base_url)
-        return create_keystone_session(
+        return authentication.create_keystone_session(
             login_environ, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
         )
 

@@ -1,12 +1,9 @@
 """The connection to Nailgun: the redirect to HTTPS, the login, and the translation of HTTP errors."""
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 import threading
 from collections.abc import Callable
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from configdb_sync.basics.common import urls
@@ -27,8 +24,6 @@ from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme
 from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import HttpResponse, Transport
-
-T = TypeVar("T")
 
 NAILGUN = Peer(
     "Nailgun",
@@ -108,14 +103,14 @@ class NailgunConnection:
         assert self._version is not None
         return self._version
 
-    def get_required(self, path: str, parse: Callable[[Json], T]) -> T:
+    def get_required[T](self, path: str, parse: Callable[[Json], T]) -> T:
         """GET ``path`` and return the parsed body. A 404 is an error."""
         parsed_body = self.get(path, parse)
         if parsed_body is None:
             raise NailgunResponseError(f"GET {self.url}{urls.redact_url(path)} returned 404", hint=ADDRESS_HINT)
         return parsed_body
 
-    def get(self, path: str, parse: Callable[[Json], T]) -> T | None:
+    def get[T](self, path: str, parse: Callable[[Json], T]) -> T | None:
         """GET ``path`` and return the parsed body, or None if the status is 404."""
         call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}))
         response = self.send(call)
@@ -125,11 +120,11 @@ class NailgunConnection:
         """Send a call, and return a response whose status is 2xx or in ``call.accept``. Connects if necessary."""
         return self._send(self._get_session(), call)
 
-    def parse_response(self, call: ApiCall, response: HttpResponse, parse: Callable[[Json], T]) -> T:
+    def parse_response[T](self, call: ApiCall, response: HttpResponse, parse: Callable[[Json], T]) -> T:
         """Pass a response's JSON body to ``parse``. Raises ``NailgunResponseError`` if the body is invalid."""
         return self._parse_response(self._get_session(), call, response, parse)
 
-    def _parse_response(
+    def _parse_response[T](
         self, session: ApiSession, call: ApiCall, response: HttpResponse, parse: Callable[[Json], T]
     ) -> T:
         try:
@@ -256,7 +251,7 @@ class _ErrorWrappingTokenSource:
     def renew(self, rejected_token: str) -> str | None:
         return self._wrap_errors(lambda: self.source.renew(rejected_token))
 
-    def _wrap_errors(self, operation: Callable[[], T]) -> T:
+    def _wrap_errors[T](self, operation: Callable[[], T]) -> T:
         try:
             return operation()
         except ConfigDBError as error:

@@ -4,13 +4,11 @@ Responses are untrusted. The parsers raise ``ValueError`` with a message that na
 Unknown fields are ignored, because they vary between Fuel releases.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 
@@ -35,7 +33,6 @@ _UNLISTED_KEYS = ("network_metadata", "nodes")
 Nailgun does not record edits to this data in the environment's ``changes`` field.
 """
 
-_T = TypeVar("_T")
 Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
 UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
@@ -446,7 +443,7 @@ def parse_deployment_data(body: Json) -> DeploymentData:
     return DeploymentData(common_values, values_by_node)
 
 
-def convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
+def convert_body[T](body: Json, schema: type[T], body_name: str) -> T:
     """Convert ``body`` to ``schema``. Raises ``ValueError`` with a message that starts with ``body_name``."""
     # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
     try:

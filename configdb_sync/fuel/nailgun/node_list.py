@@ -1,7 +1,5 @@
 """Nailgun's node list for an environment, and the checks that decide whether a node can be synced."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

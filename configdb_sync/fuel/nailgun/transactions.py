@@ -6,8 +6,6 @@ transaction that runs the tasks.
 Responses are untrusted. As in the ``model`` module, the parsers raise ``ValueError`` without quoting the invalid value.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Detection of the changes that were saved in Fuel but not deployed. Nailgun itself lists only some of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from configdb_sync.fuel.nailgun import model, transactions

@@ -5,8 +5,6 @@ of 7. Other entries in the root directory are ignored. If ``node-<id>`` is a sym
 error, so that the node is not silently omitted.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

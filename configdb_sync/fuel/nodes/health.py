@@ -7,8 +7,6 @@ To add a check, write ``remote/scripts/health-NAME.sh`` and add an entry to ``CH
 node, the script must print nothing.
 """
 
-from __future__ import annotations
-
 import csv
 import json
 import math
@@ -305,7 +303,7 @@ def _parse_quorum(lines: list[str]) -> HealthSample:
 def _parse_haproxy(lines: list[str]) -> HealthSample:
     try:
         rows = [(row["# pxname"], row["status"], row["chkfail"]) for row in csv.DictReader(lines, restval="")]
-    except (csv.Error, KeyError):
+    except csv.Error, KeyError:
         raise ValueError("the statistics are malformed") from None
     statuses = defaultdict(set)
     failed_checks: dict[str, int] = defaultdict(int)
@@ -358,7 +356,7 @@ def _parse_ceph(lines: list[str]) -> HealthSample:
             status = json.loads("".join(line for line in lines if not line.startswith(("osd.", "mon."))))
             quorum_names = set(status["quorum_names"])
             known_names = {monitor["name"] for monitor in status["monmap"]["mons"]}
-        except (ValueError, KeyError, TypeError, RecursionError):
+        except ValueError, KeyError, TypeError, RecursionError:
             raise ValueError("the status of Ceph's quorum is malformed") from None
         if local_names & quorum_names:
             healthy["ceph:mon"] = ""

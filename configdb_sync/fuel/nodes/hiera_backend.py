@@ -3,8 +3,6 @@
 The code is sent with the command, so the removal does not depend on the plugin being installed on the node.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
@@ -172,5 +170,5 @@ def _parse_report(stdout: bytes) -> _RemovalReport | None:
         return None
     try:
         return msgspec.json.decode(stdout.removeprefix(_OUTPUT_PREFIX), type=_RemovalReport)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None

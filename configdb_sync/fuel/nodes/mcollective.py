@@ -4,8 +4,6 @@ The agents are ``execute_shell_command`` and ``uploadfile``. ``check_over_bus`` 
 files and clock without writing anything.
 """
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 from collections.abc import Callable, Collection, Iterator, Sequence

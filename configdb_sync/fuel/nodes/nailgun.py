@@ -4,8 +4,6 @@ Each node has one file, ``astute.yaml``, with the content that Fuel 9 would uplo
 ``core.sync.read.from_nailgun`` splits it into the data sources of the Fuel 10 layout.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import logging

@@ -4,8 +4,6 @@ Paths are relative to the node's Hiera directory, so ``override/plugins.yaml`` i
 They come from nodes and must be validated before use.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import functools

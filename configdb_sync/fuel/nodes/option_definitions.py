@@ -3,10 +3,8 @@
 An option is identified by a Puppet resource type, such as ``nova_config``, and a title, such as ``DEFAULT/debug``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -63,7 +61,7 @@ class OptionDescription(msgspec.Struct, frozen=True):
     scope: Literal["backend", "default", "both"] | None = None
 
 
-OptionDescriptions: TypeAlias = Mapping[OptionQuery, OptionDescription | NodeError]
+type OptionDescriptions = Mapping[OptionQuery, OptionDescription | NodeError]
 
 
 class RejectedLine(msgspec.Struct, frozen=True):

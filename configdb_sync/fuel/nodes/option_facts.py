@@ -8,14 +8,11 @@ option, the last file takes precedence. Within that file, the current option nam
 names.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from types import MappingProxyType
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.hiera.option_consumers import list_unaffected_programs
@@ -27,13 +24,11 @@ from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, ServiceFi
 if TYPE_CHECKING:
     from configdb_sync.fuel.nodes.services import NodeServices
 
-OptionT = TypeVar("OptionT", bound=OptionName)
-
-OptionQueries: TypeAlias = Mapping[str, Sequence[OptionQuery]]
+type OptionQueries = Mapping[str, Sequence[OptionQuery]]
 """The options to look up, by node ID."""
 
 
-PlannedLines: TypeAlias = Mapping[tuple[str, str], tuple[str, ...]]
+type PlannedLines = Mapping[tuple[str, str], tuple[str, ...]]
 """The option values that are about to be written on a node, keyed by file path and option title."""
 
 ENABLED_BACKENDS = OptionQuery("cinder_config", "DEFAULT/enabled_backends")
@@ -42,7 +37,7 @@ ENABLED_BACKENDS = OptionQuery("cinder_config", "DEFAULT/enabled_backends")
 USE_QUOTA_CLASS = OptionQuery("cinder_config", "DEFAULT/use_default_quota_class")
 """Whether Cinder takes its default quotas from its database. It is also read with every Cinder option."""
 
-_NO_CHANGES: PlannedLines = MappingProxyType({})
+_NO_CHANGES: PlannedLines = frozendict()
 
 
 class OptionLines(NamedTuple):
@@ -170,7 +165,7 @@ class OptionFacts:
         return parse_texts(places[0].texts[-1:] if self.description.titles else places[0].texts)
 
 
-OptionInspection: TypeAlias = dict[str, dict[OptionQuery, OptionFacts]]
+type OptionInspection = dict[str, dict[OptionQuery, OptionFacts]]
 """The results of inspecting service options, keyed by node ID and then by option query."""
 
 
@@ -227,7 +222,7 @@ class OptionInspector:
         except ConfigDBSyncError as error:
             return build_failed_inspection(queries, error.message)
 
-    def read_options(
+    def read_options[OptionT: OptionName](
         self, options: Mapping[str, Collection[OptionT]]
     ) -> dict[str, dict[OptionT, OptionFacts] | NodeError]:
         """Return the current option values by node ID, omitting options whose configuration file does not exist.

@@ -4,8 +4,6 @@ The parser must work with Pacemaker 1.1.12, so it does not rely on fields that l
 output, such as fail counts and bans. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

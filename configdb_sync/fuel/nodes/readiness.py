@@ -4,8 +4,6 @@
 such as ``api:glance-api``. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import NamedTuple

@@ -4,8 +4,6 @@ All of a master's nodes share one message bus, including nodes in other environm
 provisioned but have never been deployed. Only the environment's deployed nodes have settings to sync.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -4,21 +4,19 @@ The ``read_files.py`` and ``edit_files.py`` scripts handle the requests. A *titl
 ``SECTION/OPTION`` form. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from typing import Annotated, Any, TypeAlias
+from typing import Annotated, Any
 
 import msgspec
 
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.fuel.nodes.remote.programs import build_node_layout
 
-OptionName: TypeAlias = tuple[str, str]
+type OptionName = tuple[str, str]
 """The resource type and title that identify a service option, such as ``("nova_config", "DEFAULT/debug")``."""
 
-OptionWrites: TypeAlias = Mapping[Any, tuple[str, ...] | None]
+type OptionWrites = Mapping[Any, tuple[str, ...] | None]
 """Maps each ``OptionName`` to the values to write, one per line, or to None to restore the original lines."""
 
 COPIES_DIRECTORY = "/var/lib/configdb-sync-rollback"

@@ -1,14 +1,12 @@
 """Check and restart the services on nodes over MCollective."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
@@ -46,8 +44,6 @@ from configdb_sync.fuel.nodes.service_files import (
     group_titles,
 )
 from configdb_sync.fuel.nodes.supervisors import SUPERVISOR_CHECKS, plan_restart
-
-T = TypeVar("T")
 
 SUPERVISOR_WAIT_SECONDS = 90
 """How long Pacemaker or Apache may take to stop a program, and to start it."""
@@ -242,7 +238,7 @@ class NodeServices:
     def _get_import_timeout(self, requests: Mapping[str, Sequence[object]]) -> float:
         return max(self.timeout, max(map(len, requests.values()), default=0) * _IMPORT_SECONDS)
 
-    def _call_with_values(
+    def _call_with_values[T](
         self,
         action: str,
         requests: Mapping[str, Sequence[object]],
@@ -269,7 +265,7 @@ class NodeServices:
                         del arguments[outcome.identity]
         return {**errors, **self._run("python", arguments, parse, timeout)}
 
-    def _run(
+    def _run[T](
         self,
         script: str,
         arguments: Mapping[str, Collection[str]],

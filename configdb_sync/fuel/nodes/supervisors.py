@@ -3,8 +3,6 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS

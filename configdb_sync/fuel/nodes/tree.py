@@ -5,8 +5,6 @@ Paths are walked one component at a time on open descriptors. Symlinks are resol
 concurrent rename. At worst, the lookup fails.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import posixpath

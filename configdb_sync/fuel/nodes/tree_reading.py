@@ -3,8 +3,6 @@
 Reads are limited in size, never open devices, and never return a partially written file.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator, Sequence

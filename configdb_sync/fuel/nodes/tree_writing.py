@@ -8,8 +8,6 @@ Directories that configdb-sync creates contain an empty marker file, so that the
 after the master has been reinstalled.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import hashlib

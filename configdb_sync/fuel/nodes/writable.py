@@ -3,8 +3,6 @@
 This module only compares path strings, so callers must resolve symlinks first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

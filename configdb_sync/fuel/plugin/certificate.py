@@ -4,8 +4,6 @@ The Fuel UI's certificate cannot be reused. It lists the master's IP addresses a
 reject it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from contextlib import suppress

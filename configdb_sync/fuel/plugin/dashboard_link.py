@@ -4,8 +4,6 @@ Nailgun stores dashboard links under ``/api/clusters/<env>/plugin_links``. confi
 environment, and identifies it by its title.
 """
 
-from __future__ import annotations
-
 from configdb_sync.basics.common.urls import get_host, is_loopback_host
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.settings.loader import ENABLED_KEY, Settings

@@ -1,7 +1,5 @@
 """Find out whether the firewall of a Fuel master blocks a port. The plugin never changes the firewall itself."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterable
@@ -23,7 +21,7 @@ def find_command_to_open(ports: Iterable[int]) -> str | None:
             check=True,
             timeout=30,
         ).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return None
     closed_ports = [
         str(port) for port in ports if not re.search(rf"-p tcp .*--dports? (\S+,)?{port}[ ,].*-j ACCEPT", rules)

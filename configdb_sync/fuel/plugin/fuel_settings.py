@@ -5,8 +5,6 @@ as plain values under the plugin's name. The ``metadata`` entry is copied verbat
 and the plugin's constants.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 import re
@@ -140,14 +138,14 @@ class Master:
                 "OS_PASSWORD": parsers.parse_secret(config.get("OS_PASSWORD")),
                 "OS_PROJECT_NAME": parse_string(config.get("OS_TENANT_NAME", "admin")),
             }
-        except (SettingsError, ValueError):
+        except SettingsError, ValueError:
             return {}
 
     def read_fuel_release(self) -> str | None:
         """Return the master's Fuel release, such as ``9.2``, from the file that Nailgun uses, or None if unknown."""
         try:
             return (self.root / "etc/fuel_release").read_text(encoding="ascii").strip()
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return None
 
     def list_release_modules(self) -> dict[str, Path]:

@@ -5,8 +5,6 @@ that works in a root shell may therefore fail in the service. Access cannot be t
 cannot run an individual command with a unit's restrictions.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The systemd units of the plugin's services: drop-in files, state changes and ``systemctl`` calls."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import json

@@ -4,12 +4,12 @@ A socket timeout restarts with every byte received, so a server that sends bytes
 These adapters limit each read, including the headers, to the time that remains for the whole call.
 """
 
-from __future__ import annotations
-
 import io
+import socket
 import time
+from collections.abc import Callable
 from http.client import HTTPResponse
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
 
 import requests
@@ -18,10 +18,6 @@ from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 
 from configdb_sync.basics.common.urls import REDIRECT_STATUSES, get_https_origin, redact_url
-
-if TYPE_CHECKING:
-    import socket
-    from collections.abc import Callable
 
 
 class _DeadlineReader(io.RawIOBase):

@@ -4,8 +4,6 @@ This module is separate from ``transport`` because the ``requests`` library is s
 needs it.
 """
 
-from __future__ import annotations
-
 import http.cookiejar
 from pathlib import Path
 

@@ -3,13 +3,10 @@
 Responses are untrusted. Invalid content raises a ``ValueError`` whose message never includes the content.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable
 from itertools import starmap
-from typing import TypeVar
 
 import msgspec
 
@@ -19,8 +16,6 @@ from configdb_sync.basics.common.jsonvalues import Json, Serializable
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.errors import DocumentError
 from configdb_sync.infrastructure.http.transport import HttpResponse
-
-T = TypeVar("T")
 
 MAX_MESSAGE_LENGTH = 200
 _WORD = re.compile(r"""[^\s'"\\(),:=\[\]{}<>]{3,}""")
@@ -60,7 +55,7 @@ def decode(response: HttpResponse, loads: Callable[[bytes], Json] = jsonvalues.l
         ) from None
 
 
-def convert(body: Json, target_type: type[T]) -> T:
+def convert[T](body: Json, target_type: type[T]) -> T:
     """Convert parsed JSON to a msgspec type. Raises ``ValueError`` with the invalid field and the expected type."""
     try:
         return msgspec.convert(body, target_type, str_keys=True)
@@ -108,5 +103,5 @@ def _join_leaf_values(body: bytes) -> str:
     text = body.decode("utf-8", "replace")
     try:
         return "\n".join(str(leaf) for _, leaf in jsonvalues.iter_scalars(json.loads(text)))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text

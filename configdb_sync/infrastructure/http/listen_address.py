@@ -1,7 +1,5 @@
 """The address on which a server listens."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.urls import is_loopback_host

@@ -1,7 +1,5 @@
 """The description of a remote server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from urllib.parse import urlunsplit
 

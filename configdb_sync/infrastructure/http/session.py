@@ -1,7 +1,5 @@
 """Calls to a JSON API, with authentication, retries, redirects and error mapping."""
 
-from __future__ import annotations
-
 import logging
 import random
 import time
@@ -9,7 +7,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
-from typing import TypeVar
 
 from configdb_sync import errors
 from configdb_sync.basics.common import jsonvalues, urls
@@ -18,8 +15,6 @@ from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import DISK_FULL_HEADER, HttpRequest, HttpResponse, Transport
-
-T = TypeVar("T")
 
 _LOG = logging.getLogger(__name__)
 _MAX_REDIRECTS = 3
@@ -137,7 +132,7 @@ def parse_retry_after(header: str | None, now: datetime) -> float | None:
         return float(text[:9])  # nine digits are already decades
     try:
         retry_time = parsedate_to_datetime(text)
-    except (ValueError, TypeError, IndexError):
+    except ValueError, TypeError, IndexError:
         return None
     if retry_time.tzinfo is None:
         retry_time = retry_time.replace(tzinfo=UTC)
@@ -234,7 +229,7 @@ class ApiSession:
             _LOG.info("%s; starting attempt %d in %.1f s", error, attempt + 1, delay)
             self._timing.sleep(delay)
 
-    def parse_response(
+    def parse_response[T](
         self,
         call: ApiCall,
         response: HttpResponse,

@@ -1,7 +1,5 @@
 """A circuit breaker that stops sending requests to a server after the first timeout."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 If a server rejects a token, the token source tries to obtain a new token. Error messages never contain a token.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from pathlib import Path

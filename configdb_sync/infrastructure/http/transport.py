@@ -1,10 +1,10 @@
 """The transport interface, and a transport that calls a WSGI application in this process."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
+
+lazy from werkzeug.test import create_environ, run_wsgi_app
 
 DISK_FULL_HEADER = "X-Configdb-Disk-Full"
 """The response header that marks a 503 as caused by a full disk."""
@@ -73,9 +73,6 @@ class InProcessTransport:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``. Exceptions from the application propagate."""
-        # Imported late, because Werkzeug is slow to load and only the embedded server needs it.
-        from werkzeug.test import create_environ, run_wsgi_app
-
         environ = create_environ(request.path, method=request.method, headers=dict(request.headers), data=request.body)
         chunks, status, headers = run_wsgi_app(self._application, environ, buffered=True)
         return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(chunks))

@@ -1,7 +1,5 @@
 """How a server's TLS certificate is verified."""
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Log in to Keystone v3 or v2.0 and read its service catalog."""
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 import re
@@ -9,7 +7,7 @@ import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit, urlunsplit
 
 import requests
@@ -25,8 +23,6 @@ from configdb_sync.errors import AccessError, ConfigDBError, SettingsError, Unav
 from configdb_sync.infrastructure.http.adapters import TlsRedirectAdapter, UnsafeRedirectError
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone import clouds
-
-T = TypeVar("T")
 
 _LOG = logging.getLogger(__name__)
 _CREDENTIALS_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
@@ -118,7 +114,7 @@ class KeystoneSession:
                     descriptions[url.rstrip("/")] = f"{urls.redact_url(url)} ({details})"
         return descriptions
 
-    def call_translating_errors(self, request: Callable[[], T]) -> T:
+    def call_translating_errors[T](self, request: Callable[[], T]) -> T:
         """Call ``request`` and translate keystoneauth's exceptions to configdb-sync errors."""
         try:
             return request()
@@ -126,7 +122,7 @@ class KeystoneSession:
             raise self._build_authentication_error(error) from None
         except exceptions.ClientException as error:
             raise _translate_error(self.display_url, error) from None
-        except (TypeError, ValueError, KeyError, AttributeError, IndexError):
+        except TypeError, ValueError, KeyError, AttributeError, IndexError:
             # keystoneauth raises these when it gets JSON that did not come from Keystone.
             raise _build_not_keystone_error(self.display_url, "the response has an unexpected format") from None
 
@@ -164,7 +160,7 @@ class KeystoneSession:
             return False
         try:
             return bool(self.unscoped.get_token(self.connection))
-        except (exceptions.ClientException, TypeError, ValueError, KeyError, AttributeError, IndexError):
+        except exceptions.ClientException, TypeError, ValueError, KeyError, AttributeError, IndexError:
             return False
 
 

@@ -1,7 +1,5 @@
 """Read Keystone credentials from ``OS_*`` variables and ``clouds.yaml``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

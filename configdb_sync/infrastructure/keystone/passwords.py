@@ -1,15 +1,10 @@
 """Log in to a service's Keystone with the password that one of its clients has sent."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone.clouds import Cloud, Domain
-
-if TYPE_CHECKING:
-    from configdb_sync.infrastructure.keystone.authentication import KeystoneSession
+lazy from configdb_sync.infrastructure.keystone import authentication
 
 
 def build_login(
@@ -47,8 +42,5 @@ def revoke(environ: Mapping[str, str], token: str) -> None:
     _create_login(environ, TransferLimits(read=5.0, total=10.0)).revoke(token)
 
 
-def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> KeystoneSession:
-    # Imported here because keystoneauth is slow to load and only needed with Keystone.
-    from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
-
-    return create_keystone_session(environ, limits=limits)
+def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> authentication.KeystoneSession:
+    return authentication.create_keystone_session(environ, limits=limits)

@@ -1,7 +1,5 @@
 """Register ConfigDB's service, endpoints and user in Keystone. Registration is idempotent."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -3,8 +3,6 @@
 The file is checked for changes every few seconds. An invalid file is logged and ignored.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Sequence

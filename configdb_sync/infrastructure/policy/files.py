@@ -1,7 +1,5 @@
 """Read and validate an operator's policy file, and generate a sample file."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import logging

@@ -3,8 +3,6 @@
 This module is cheap to import, because it does not load oslo.policy.
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import NamedTuple

@@ -8,8 +8,6 @@ Once a sync has applied a change, that change is removed from the approval. When
 because the clock may be wrong.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import zlib

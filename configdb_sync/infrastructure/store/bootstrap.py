@@ -1,7 +1,5 @@
 """Opens a database and creates or upgrades its tables. Safe when several processes start concurrently."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import functools
@@ -15,6 +13,7 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy import Connection
 from sqlalchemy.exc import DBAPIError
+lazy from alembic import command, config, util
 
 from configdb_sync.basics.common.formats import StoredFormat
 from configdb_sync.errors import StateError
@@ -206,9 +205,6 @@ def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
 
 
 def _run_alembic_upgrade(connection: Connection, tables: TableSet, description: str) -> None:
-    # Imported here because Alembic is slow to load, and the database is usually up to date.
-    from alembic import command, config, util
-
     alembic_config = config.Config()
     alembic_config.set_main_option("path_separator", "os")
     alembic_config.set_main_option("script_location", str(_MIGRATIONS).replace("%", "%%"))

@@ -4,8 +4,6 @@ The encryption state is changed first, so that new writes use the new format. Ex
 batches. Each stored value identifies its own format, so an interrupted conversion can simply be run again.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Mapping

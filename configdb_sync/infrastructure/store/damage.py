@@ -4,8 +4,6 @@ Retrying helps during an outage, but not if the database is damaged. This module
 databases.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sqlite3

@@ -6,8 +6,6 @@ restarts and failovers are tolerated (see ``docs/design/storage.md``). Any opera
 ``DamagedStateError``.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import copy
@@ -17,13 +15,14 @@ import weakref
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 from sqlalchemy.dialects import sqlite
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
+lazy from sqlalchemy.dialects import postgresql
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_request_id
 from configdb_sync.basics.common.private_files import is_disk_full
@@ -39,8 +38,6 @@ from configdb_sync.infrastructure.store.engine import (
     split_key_file,
 )
 from configdb_sync.infrastructure.store.keyring import Keyring
-
-Result = TypeVar("Result")
 
 _MAX_ATTEMPTS = 8
 _OUTAGE_TIMEOUT_SECONDS = 20.0
@@ -85,8 +82,6 @@ def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
     """Return the dialect's ``insert`` function, which supports ``on_conflict_do_nothing``."""
     if dialect != "postgresql":
         return sqlite.insert
-    # Imported here because this dialect is slow to load, and most installations use SQLite.
-    from sqlalchemy.dialects import postgresql
 
     return postgresql.insert
 
@@ -96,7 +91,7 @@ class OutcomeUnknownError(Exception):
 
 
 @dataclass
-class _TrackedWrite(Generic[Result]):
+class _TrackedWrite[Result]:
     """A write whose outcome can be determined even if the connection is lost during COMMIT.
 
     The write stores a unique token in its transaction, and looks for the token after reconnecting. Without the token,
@@ -201,7 +196,7 @@ class Database:
         """Return a dialect-specific INSERT, which supports ``on_conflict_do_nothing``."""
         return get_dialect_insert(self.dialect)(table)
 
-    def read(self, callback: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
+    def read[Result](self, callback: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
         """Return the result of ``callback(connection)``. With ``snapshot``, all its queries see the same state.
 
         Raises the error from ``error_factory`` if the database is unavailable.
@@ -219,7 +214,7 @@ class Database:
 
         return self._run_with_retries(try_read, retry_on_conflict=False)
 
-    def write(
+    def write[Result](
         self, callback: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
     ) -> Result:
         """Call ``callback`` in a transaction, commit and return its result.
@@ -273,7 +268,7 @@ class Database:
 
         return "disk-full" if self.read(lacks_space, snapshot=True) else "ok"
 
-    def _write_tracked(self, tracked_write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
+    def _write_tracked[Result](self, tracked_write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
         """Run a write exactly once, even if a COMMIT gets no reply. Occasionally also delete old commit tokens."""
 
         def was_committed() -> bool:
@@ -325,7 +320,7 @@ class Database:
         with self._read_engine.connect() as connection:
             yield connection
 
-    def retry_during_outage(self, operation: Callable[[], Result]) -> Result:
+    def retry_during_outage[Result](self, operation: Callable[[], Result]) -> Result:
         """Call ``operation``, retrying while PostgreSQL is temporarily unavailable. Other errors propagate."""
         for attempt_number in itertools.count():
             try:
@@ -341,7 +336,7 @@ class Database:
                 return result
         raise AssertionError  # unreachable
 
-    def _run_with_retries(self, operation: Callable[[], Result], *, retry_on_conflict: bool) -> Result:
+    def _run_with_retries[Result](self, operation: Callable[[], Result], *, retry_on_conflict: bool) -> Result:
         """Call ``operation``, retrying after outages, write conflicts and changes of the encryption state."""
         for retries_left in range(_MAX_ATTEMPTS - 1, -1, -1):
             try:

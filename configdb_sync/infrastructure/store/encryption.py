@@ -6,8 +6,6 @@ process reloads the state. The prefix of a stored value shows whether it is encr
 plaintext and encrypted values can always be read.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

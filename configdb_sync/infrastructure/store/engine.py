@@ -5,8 +5,6 @@ A PostgreSQL URL may list several servers, one of which is the primary. Both lib
 ``docs/design/storage.md``.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 import threading
@@ -79,7 +77,7 @@ def parse_database_url(url_text: str, description: str) -> sqlalchemy.URL:
             # This call validates the ports in a multi-host URL.
             url.get_dialect()().create_connect_args(url)
             return url
-    except (ArgumentError, NoSuchModuleError, ValueError):
+    except ArgumentError, NoSuchModuleError, ValueError:
         raise StateError(
             f"the URL of {description} is invalid",
             hint="use sqlite:////path/file or postgresql://host/name",
@@ -215,7 +213,7 @@ def enable_wal(execute: Callable[[str], object]) -> None:
     for retries_left in range(_MAX_WAL_ATTEMPTS - 1, -1, -1):
         try:
             execute("PRAGMA journal_mode=WAL")
-        except (sqlite3.OperationalError, OperationalError):
+        except sqlite3.OperationalError, OperationalError:
             if not retries_left:
                 raise
             execute("BEGIN EXCLUSIVE")

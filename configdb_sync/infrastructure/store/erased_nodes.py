@@ -7,8 +7,6 @@ Nothing that is stored about an erased node describes it any longer, so its file
 and the counts. Its data is not deleted, because rules are validated against it until the node is deployed again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

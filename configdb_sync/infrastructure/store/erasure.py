@@ -4,8 +4,6 @@ Such copies remain after a database is encrypted or a tenant is purged. These fu
 database superuser. See ``docs/design/storage.md``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import partial

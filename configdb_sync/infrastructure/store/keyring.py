@@ -4,8 +4,6 @@ The file has one key per line. The first key encrypts, and any key can decrypt. 
 its key, so an error can name a missing key. See ``docs/design/storage.md``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib
@@ -16,9 +14,10 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from sqlalchemy.exc import DontWrapMixin
+lazy import cryptography.fernet
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.private_files import create_private_file, read_private_file
@@ -26,7 +25,6 @@ from configdb_sync.errors import DamagedStateError, NewerFormatError, SettingsEr
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
-
 
 _SIGNATURE = b"\xc5CS"
 MAGIC = _SIGNATURE + str(formats.CIPHERTEXT.version).encode("ascii")
@@ -64,16 +62,9 @@ class EncryptionKey:
         return MAGIC + bytes.fromhex(self.id)
 
 
-def _import_fernet() -> Any:
-    # Imported here because cryptography is slow to load, and most installations do not use encryption.
-    from cryptography import fernet
-
-    return fernet
-
-
 def parse_encryption_key(encoded_key: bytes) -> EncryptionKey:
     """Parse a line of the key file. Raises ``ValueError`` if it is not a Fernet key."""
-    fernet = _import_fernet().Fernet(encoded_key)
+    fernet = cryptography.fernet.Fernet(encoded_key)
     raw_key = urlsafe_b64decode(encoded_key)
     key_id = hashlib.sha256(b"configdb-sync key id\0" + raw_key).hexdigest()[:KEY_ID_DIGITS]
     return EncryptionKey(encoded_key, fernet, hmac.digest(raw_key, b"configdb-sync addresses", "sha256"), key_id)
@@ -122,7 +113,7 @@ class Keyring:
             raise build_missing_key_error(description, key_id, self.path)
         try:
             return key.fernet.decrypt(urlsafe_b64encode(ciphertext[len(key.prefix) :]))
-        except _import_fernet().InvalidToken:
+        except cryptography.fernet.InvalidToken:
             raise CorruptCiphertextError(
                 f"{description} contains data that was encrypted with key {key_id}, but is corrupt or was modified",
                 hint="restore the data from a backup",
@@ -210,7 +201,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
 
 
 def _generate_key() -> EncryptionKey:
-    return parse_encryption_key(_import_fernet().Fernet.generate_key())
+    return parse_encryption_key(cryptography.fernet.Fernet.generate_key())
 
 
 def create_key_file(path: Path) -> EncryptionKey:

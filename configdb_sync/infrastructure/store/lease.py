@@ -10,8 +10,6 @@ expired lease only after it has seen no renewal for ``CONFIRM_SECONDS``. A holde
 ``CONFIRM_SECONDS`` of a renewal.
 """
 
-from __future__ import annotations
-
 import fcntl
 import math
 import os

@@ -10,8 +10,6 @@ lists only the new content. The next sync can therefore recognize the file even 
 Records are stored separately for each *source*, which is the location that the node's files were read from.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -20,7 +18,7 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -126,7 +124,7 @@ class _PackedValue(msgspec.Struct, frozen=True):
     packed: bytes
 
 
-_StoredValue: TypeAlias = list[Json] | _PackedValue
+type _StoredValue = list[Json] | _PackedValue
 """The stored form of a value: ``[value]`` if small, ``_PackedValue`` if large, or ``[]`` for ``ABSENT``."""
 
 
@@ -212,7 +210,7 @@ def decode_record(body: bytes) -> Record:
     """Deserialize a sync record. Return ``LOST_RECORD`` if the record is damaged."""
     try:
         return _build_record(msgspec.convert(verify_checksum(decompress_json(body)), _StoredRecord))
-    except (TypeError, ValueError, msgspec.ValidationError):
+    except TypeError, ValueError, msgspec.ValidationError:
         return LOST_RECORD
 
 

@@ -9,8 +9,6 @@ The mark is cleared when Nailgun lists the node again. In an installation that d
 a sync finds the node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Each node's result is stored within a second or two. If a sync is killed, the ne
 remaining nodes.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -350,26 +348,26 @@ class LocalProcesses:
 
 
 @cache_statement
-def _select_recent_runs(environment_id: int | None, limit: int) -> sa.Select[Any]:
+def _select_recent_runs(environment_id: int | None, limit: int) -> sa.Select[*tuple[Any, ...]]:
     query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
     return query if environment_id is None else query.where(RUNS.c.environment == environment_id)
 
 
 @cache_statement
-def _select_stages(environment_id: int) -> sa.Select[Any]:
+def _select_stages(environment_id: int) -> sa.Select[*tuple[Any, ...]]:
     is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None), RUNS.c.source != NO_SOURCE)
     return sa.select(RUNS).where(is_stage).order_by(RUNS.c.number)
 
 
 @cache_statement
-def select_unfinished_runs(environment_id: int) -> sa.Select[Any]:
+def select_unfinished_runs(environment_id: int) -> sa.Select[*tuple[Any, ...]]:
     """Return the query for an environment's runs that are still running, or that have died."""
     is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
     return sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)
 
 
 @cache_statement
-def _select_node_outcomes(run_id: str) -> sa.Select[Any]:
+def _select_node_outcomes(run_id: str) -> sa.Select[*tuple[Any, ...]]:
     return sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
 
 
@@ -436,7 +434,7 @@ class RunStore:
     def get_environment_name(self, environment_id: int) -> str | None:
         """Return an environment's name in the Fuel UI as of the last sync that queried Nailgun, or None."""
         name = RUNS.c.environment_name
-        query = sa.select(name).where(RUNS.c.environment == environment_id, name.is_not(None))
+        query: sa.Select[str] = sa.select(name).where(RUNS.c.environment == environment_id, name.is_not(None))
         return self._database.read(lambda connection: connection.scalar(query.order_by(RUNS.c.number.desc()).limit(1)))
 
     def list_environments(self) -> list[int]:
@@ -535,10 +533,10 @@ class RunStore:
         body = self._database.read(lambda connection: connection.execute(query).scalar())
         return None if body is None else decompress_json(body)
 
-    def _fetch_rows(self, query: sa.Select[Any]) -> Sequence[Any]:
+    def _fetch_rows(self, query: sa.Select[*tuple[Any, ...]]) -> Sequence[Any]:
         return self._database.read(lambda connection: connection.execute(query).all())
 
-    def _fetch_runs(self, query: sa.Select[Any]) -> list[StoredRun]:
+    def _fetch_runs(self, query: sa.Select[*tuple[Any, ...]]) -> list[StoredRun]:
         def read_runs(connection: Connection) -> list[StoredRun]:
             lease_holders = self._list_lease_holders(connection)
             return [self._row_to_run(row, lease_holders) for row in connection.execute(query)]

@@ -5,8 +5,6 @@ Migrations create the tables, and a test checks that the result matches these de
 Times are seconds since the epoch. The tenant tables are in ``tenant_schema``.
 """
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from sqlalchemy import Connection
 

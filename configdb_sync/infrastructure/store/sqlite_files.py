@@ -7,8 +7,6 @@ data loss:
 - The database file is missing, but its lock file exists. The lock file shows that there was a database before.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sqlite3

@@ -3,8 +3,6 @@
 ``read_matrix`` returns the *sync matrix*, a table of results with one row per node and one column per data source.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field

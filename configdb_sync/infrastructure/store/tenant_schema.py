@@ -12,8 +12,6 @@ Each row has two change counters:
 Times are microseconds since 1970, UTC.
 """
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from sqlalchemy.types import TypeEngine
 

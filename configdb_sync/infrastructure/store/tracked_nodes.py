@@ -7,8 +7,6 @@ A change in ConfigDB can make the cached counts outdated. To detect this, the st
 identifies the ConfigDB contents that the counts were computed from.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -158,7 +156,7 @@ class TrackedNodeStore:
 
         Callers use it to check whether ConfigDB has changed since the overridden keys were last counted.
         """
-        query = sa.select(FINGERPRINTS.c.body).filter_by(
+        query: sa.Select[bytes] = sa.select(FINGERPRINTS.c.body).filter_by(
             environment=self.environment_id, source=_VALIDITY_MARKER_SOURCE
         )
         return self.database.read(lambda connection: connection.scalar(query))

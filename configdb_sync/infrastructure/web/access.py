@@ -3,8 +3,6 @@
 Authorization is left to the policy.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import re

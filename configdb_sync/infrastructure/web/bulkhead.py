@@ -1,7 +1,5 @@
 """Prevent an unresponsive upstream server, such as Keystone, from blocking all threads of an endpoint."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Track a port's open connections, and enforce timeouts, a connection limit and a memory limit."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import logging

@@ -1,7 +1,5 @@
 """The exception that aborts a request. Each service renders it in its own JSON format."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

@@ -1,27 +1,23 @@
 """Authentication with Keystone tokens."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Collection, Iterable
 from contextlib import nullcontext
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from cachetools import TLRUCache
 from werkzeug.test import create_environ, run_wsgi_app
+lazy from keystonemiddleware.auth_token import AuthProtocol
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.infrastructure.web.access import MAX_CACHE_ENTRIES, Caller, get_request_token, hash_token
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
-
-    from configdb_sync.infrastructure.keystone.clouds import Cloud
+lazy from configdb_sync.infrastructure.keystone.clouds import Cloud
 
 log = logging.getLogger(__name__)
 
@@ -152,9 +148,6 @@ class KeystoneAccess:
 
 def _create_middleware(credentials: Cloud, name: str) -> WSGIApplication:
     """Return keystonemiddleware, wrapped around an application that only records the requests that reach it."""
-    # Imported here because it is slow to load and only needed with Keystone.
-    from keystonemiddleware.auth_token import AuthProtocol
-
     # Silence the middleware's warnings about its defaults and about unknown options, such as the domain options.
     logging.getLogger("keystonemiddleware").setLevel(logging.ERROR)
     options: dict[str, Any] = {

@@ -1,7 +1,5 @@
 """Authentication with a Keystone user name and password."""
 
-from __future__ import annotations
-
 import base64
 import threading
 from collections.abc import Callable
@@ -64,7 +62,7 @@ class PasswordAccess:
     def _fetch_token(self, credentials: str) -> str:
         try:
             return self._log_in(*_decode_basic_credentials(credentials))
-        except (ValueError, AccessError, SettingsError):
+        except ValueError, AccessError, SettingsError:
             message = "Keystone rejected this user name and password, or the user has no role in this service's project"
             raise http_error(401, message, ("WWW-Authenticate", 'Keystone realm="configdb-sync"')) from None
         except ConfigDBError as error:

@@ -1,7 +1,5 @@
 """Rate limits for requests, and for failed attempts to authenticate."""
 
-from __future__ import annotations
-
 import math
 import threading
 from typing import Any

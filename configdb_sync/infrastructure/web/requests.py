@@ -4,8 +4,6 @@ The path is decoded one segment at a time and is never normalized. A malformed h
 ignored.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter
@@ -281,7 +279,7 @@ def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
         while remaining_bytes > 0 and (chunk := environ["wsgi.input"].read(remaining_bytes)):
             chunks.append(chunk)
             remaining_bytes -= len(chunk)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise http_error(400, "the body is truncated") from None
     return b"".join(chunks)
 

@@ -1,7 +1,5 @@
 """Response classes and helpers for the services."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Sequence
 from typing import Any

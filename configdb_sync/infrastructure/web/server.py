@@ -5,8 +5,6 @@ Tornado does all the I/O and parsing. The application runs in threads that never
 the raw request target, and takes the port from the Host header.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import logging

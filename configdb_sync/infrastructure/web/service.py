@@ -4,8 +4,6 @@ The log formatters look up the current request in a context variable, so message
 request ID. A thread that does work for a request must therefore run in a copy of the request's context.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

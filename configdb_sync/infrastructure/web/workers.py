@@ -1,7 +1,5 @@
 """Run a function in several worker processes, restart workers that die, and stop all workers together."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import multiprocessing

@@ -3,8 +3,6 @@
 The manifest lists the size and digest of every file. Archives are treated as untrusted input.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io
@@ -72,7 +70,7 @@ def decode_manifest(content: bytes) -> BackupManifest:
     try:
         formats.BACKUP.check_version(msgspec.json.decode(content, type=_ManifestHeader).format)
         manifest = msgspec.json.decode(content, type=BackupManifest)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise StateError("the backup has an invalid manifest", hint=_BAD_BACKUP_HINT) from None
     # These strings are printed, so they must not contain terminal escape sequences.
     if not all(map(str.isprintable, (manifest.version, manifest.created, *manifest.external_databases.values()))):
@@ -138,7 +136,7 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
                 _extract_and_verify(
                     directory / member.name, _iter_member_chunks(stream, member), pending_files.pop(member.name)
                 )
-    except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error):
+    except tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error:
         raise StateError(f"{path} is damaged or not a backup", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
         # The cause may be either the backup or the target directory, so do not report the backup as damaged.

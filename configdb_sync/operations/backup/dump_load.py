@@ -1,7 +1,5 @@
 """When loading a dump into an existing environment, remove the blocks left over from its old rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

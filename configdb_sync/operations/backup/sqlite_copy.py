@@ -4,8 +4,6 @@ SQLite's online backup API can copy or overwrite a database while other processe
 overwrite a damaged database. A damaged database is therefore locked and replaced as a plain file.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os
@@ -74,7 +72,7 @@ def has_rows(path: Path, ignored_tables: Collection[str]) -> bool:
             names = [name.replace('"', '""') for (name,) in tables.fetchall() if name not in ignored_tables]
             queries = (f'SELECT 1 FROM "{name}" LIMIT 1' for name in names)  # noqa: S608  # the names are quoted
             return any(connection.execute(query).fetchone() for query in queries)
-    except (sqlite3.Error, UnicodeError):
+    except sqlite3.Error, UnicodeError:
         return True
 
 
@@ -152,7 +150,7 @@ def lock_database(path: Path) -> Iterator[LockedDatabase]:
             files[file_path] = stack.enter_context(os.fdopen(os.open(file_path, os.O_CREAT | os.O_RDWR, 0o600), "r+b"))
             try:
                 fcntl.lockf(files[file_path], fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except (BlockingIOError, PermissionError):
+            except BlockingIOError, PermissionError:
                 raise BusyError(
                     f"{path} cannot be replaced while another process has it open; nothing was changed",
                     hint="stop the services with `systemctl stop 'configdb-sync-*'`,"

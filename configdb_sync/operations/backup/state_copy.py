@@ -3,8 +3,6 @@
 A backup can be created while services and syncs are running. A restore works even if the existing data is damaged.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -4,8 +4,6 @@ SQLite's integrity check covers pages and indexes, but not the stored values. Do
 verified against their checksums. Other values, such as names and timestamps, do not have checksums.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import sqlite3
@@ -164,7 +162,7 @@ def _find_damaged_row(connection: Connection, kind: DatabaseKind) -> str | None:
                     for key, column_type in encrypted_types.items():
                         row[key] = column_type.process_result_value(row[key], connection.dialect)
                     is_intact = is_row_intact(table, row)
-                except (DamagedStateError, ValueError, TypeError, AttributeError):  # SQLite does not enforce types
+                except DamagedStateError, ValueError, TypeError, AttributeError:  # SQLite does not enforce types
                     is_intact = False
                 if not is_intact:
                     row_key = ", ".join(f"{column.name}={row[column.key]!r}" for column in table.primary_key)

@@ -1,7 +1,5 @@
 """Check the MCollective brokers, and check that the nodes can be reached through them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Check the state directory, the manifests and the services on the master. A failed check raises an error."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from configdb_sync.basics.common.private_files import is_disk_full

@@ -1,7 +1,5 @@
 """The result types for ``doctor`` checks, and helpers that convert a raised error to a failed result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Describe the settings in effect, without their secrets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -4,8 +4,6 @@ Any client of the ConfigDB API can make such a change. ``doctor`` and the embedd
 ``check_structure``, so they name the same repair.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Sequence
 from urllib.parse import quote

@@ -3,13 +3,10 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -42,7 +39,7 @@ from configdb_sync.errors import (
 from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
 from configdb_sync.operations.findings.model import JOURNAL_KINDS, NO_EARLIER_VERSION, Finding, FindingKind
 
-KeysByFile: TypeAlias = Mapping[tuple[str, str], Sequence[KeyPath]]
+type KeysByFile = Mapping[tuple[str, str], Sequence[KeyPath]]
 """Keys by node ID and data source."""
 
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})

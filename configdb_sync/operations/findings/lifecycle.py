@@ -6,12 +6,9 @@ For example, syncing one node does not resolve the findings of other nodes.
 Functions that take a store or a run raise ``StateError`` if the state database is unavailable.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cache
-from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.optional_steps import Step, describe_failures
@@ -50,10 +47,8 @@ from configdb_sync.operations.findings.model import (
 )
 from configdb_sync.operations.findings.overrides import OverrideFindings, collect_hold_findings, find_stale_values
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
-
-if TYPE_CHECKING:
-    from configdb_sync.core.deploy.execute.option_drift import OptionEdit
-    from configdb_sync.core.sync.run import Run
+lazy from configdb_sync.core.deploy.execute.option_drift import OptionEdit
+lazy from configdb_sync.core.sync.run import Run
 
 _PLAN_FAILURE_KINDS = frozenset(
     {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}

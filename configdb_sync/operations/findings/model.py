@@ -1,13 +1,10 @@
 """The data model for findings, shared by the store, the command line and the status API."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from datetime import datetime
 from enum import StrEnum
-from typing import TypeVar
 
 import msgspec
 
@@ -179,10 +176,7 @@ class StoredFinding(Finding, frozen=True, kw_only=True):
     resolved_at: datetime | None
 
 
-FindingT = TypeVar("FindingT", bound=Finding)
-
-
-def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
+def group_findings[FindingT: Finding](findings: Iterable[FindingT]) -> list[list[FindingT]]:
     """Group the findings that report the same problem on different nodes or in different files.
 
     For example, an unsynced rule causes a finding on each of its nodes, and these findings form one group. The groups

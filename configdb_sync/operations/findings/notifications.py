@@ -3,8 +3,6 @@
 One notification covers all new findings of one kind in an environment, however many nodes are affected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from datetime import timedelta
 from itertools import groupby

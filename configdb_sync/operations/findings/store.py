@@ -7,8 +7,6 @@ After a downgrade, the database may contain finding kinds from a newer release. 
 rows, so they are intact after the next upgrade, and adding a kind does not require a migration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

@@ -5,8 +5,6 @@ A server's *peers* are the other running servers of the same service and databas
 the labels of all open connections. Nothing is stored, so a stopped server or a replaced key cannot cause a warning.
 """
 
-from __future__ import annotations
-
 import base64
 import hmac
 import logging

@@ -4,13 +4,11 @@ Each of these commands stores the options for its services in a separate file, c
 settings file is never rewritten, and takes precedence over the presets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from configdb_sync.basics.common.urls import get_host, is_loopback_host
 from configdb_sync.basics.settings import loader, parsers
@@ -22,7 +20,6 @@ from configdb_sync.fuel.plugin.firewall import find_command_to_open
 from configdb_sync.fuel.plugin.fuel_settings import Master, build_no_credentials_error
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 
-_T = TypeVar("_T")
 Sections = Mapping[str, Mapping[str, Any]]
 """The options of several services, by service name."""
 
@@ -52,7 +49,7 @@ class Preset:
         """The default port for ``--listen``."""
         return _DEFAULT_PORTS[_ADDRESS_OPTIONS[self.services[0]][0]]
 
-    def select(self, by_service: Mapping[str, _T]) -> dict[str, _T]:
+    def select[T](self, by_service: Mapping[str, T]) -> dict[str, T]:
         """Return the entries for this preset's services."""
         return {name: by_service[name] for name in (*self.services, *self.optional_services)}
 

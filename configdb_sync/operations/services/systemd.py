@@ -1,7 +1,5 @@
 """Make a systemd unit on this machine match the settings of its service."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -185,7 +183,7 @@ class Service:
         try:
             document = msgspec.json.decode(self.state.services_file.read_bytes(), type=dict)
             return msgspec.convert(formats.SERVICE_FINGERPRINTS.read(document), dict[str, str])
-        except (OSError, ValueError, msgspec.DecodeError):
+        except OSError, ValueError, msgspec.DecodeError:
             return {}
 
     def _save_fingerprint(self, fingerprint: str) -> None:

@@ -1,7 +1,5 @@
 """Store the files that a tool needs to use the APIs from another machine."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil
@@ -67,5 +65,5 @@ def _read_password(path: Path) -> str | None:
     hint = f"delete {path.parent} and the Keystone user, and try again"
     try:
         return str(json.loads(read_private_file(path, "the tool's credentials", hint=hint))["password"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         raise SettingsError(f"{path} does not contain a password", hint=hint) from None

@@ -7,8 +7,6 @@ A data source can move to another tenant at any time, and takes its details alon
 IDs, fixed phrases, and the errors in the data source's own files or in files that have no owner.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

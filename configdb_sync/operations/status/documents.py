@@ -1,7 +1,5 @@
 """The interface through which the status queries read from ConfigDB."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Protocol
 

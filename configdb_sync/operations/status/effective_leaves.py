@@ -4,8 +4,6 @@ The comparison uses *leaves*, which are keys that do not contain other keys, suc
 whether an override has an effect, use ``core.overrides.effects`` instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Collect the data for ``configdb-sync status``. This does not need a running service."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial

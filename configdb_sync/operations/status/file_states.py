@@ -1,7 +1,5 @@
 """Compute the state of each file from its last sync, the open findings and the states of its overridden keys."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import Counter, defaultdict

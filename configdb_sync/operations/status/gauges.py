@@ -5,8 +5,6 @@ is the environment's home tenant (the default owner of its data sources), or emp
 ``findings`` gauge also has a ``kind`` label.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import sqlalchemy as sa

@@ -1,13 +1,11 @@
 """Access to the run history, with a cache that is shared by all status queries."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from cachetools import LRUCache
 
@@ -18,8 +16,6 @@ from configdb_sync.core.inventory.storage import load_addresses
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -35,7 +31,7 @@ class VersionedCache:
         self._entries: LRUCache[Hashable, _CacheEntry] = LRUCache(max_entries)
         self._lock = threading.Lock()
 
-    def get_or_compute(self, key: Hashable, version: object, compute: Callable[[], T]) -> T:
+    def get_or_compute[T](self, key: Hashable, version: object, compute: Callable[[], T]) -> T:
         """Return the cached value for ``key``. If it is missing or has another version, compute and store it first."""
         with self._lock:
             entry = self._entries.get(key)

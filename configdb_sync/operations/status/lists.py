@@ -1,16 +1,11 @@
 """Filter and paginate the lists of the status views."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.queries import Page, build_page
 from configdb_sync.tenants.urls import build_next_url
-
-T = TypeVar("T")
 
 
 def any_field_contains(fields: Iterable[str | None], text: str | None) -> bool:
@@ -23,7 +18,7 @@ def format_marker(fields: Sequence[object]) -> str:
     return json.dumps(fields, separators=(",", ":"))
 
 
-def paginate(items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:
+def paginate[T](items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:
     """Return the page that follows the item identified by ``marker``, or the first page if there is no such item."""
     markers = [] if marker is None else [get_marker(item) for item in items]
     start = markers.index(marker) + 1 if marker in markers else 0

@@ -4,8 +4,6 @@ The summary uses each node's most recent result from a sync or the watcher. It i
 run, because that run may have covered only one node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """The parameters of the status queries."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from msgspec import Meta

@@ -6,8 +6,6 @@ The ``sync`` driver pulls it with ``read_decision``, which also covers a process
 Only the state database is used. The functions raise ``StateError`` if it is unavailable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step

@@ -1,7 +1,5 @@
 """Reads the status from the state database, the tenant registry and ConfigDB."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass

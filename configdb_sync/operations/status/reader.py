@@ -3,8 +3,6 @@
 The *node matrix* is a table of sync states with a row for each node and a column for each data source.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Build the URLs of the status API."""
 
-from __future__ import annotations
-
 from configdb_sync.tenants.urls import quote_path
 
 

@@ -1,7 +1,5 @@
 """The results and exit code of a watch cycle, which checks each environment once."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

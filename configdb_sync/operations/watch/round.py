@@ -7,8 +7,6 @@ deployment, because Fuel rewrites the files between the stages.
 The result of each check is stored as a ``WatchRound``.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager

@@ -1,7 +1,5 @@
 """Handlers of the JSON routes for environments, nodes, runs and documents."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Handlers of the HTML pages. Each page renders the same values that its JSON route returns."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -8,8 +8,6 @@ A session cookie is accepted only for viewing pages, and signing out revokes it.
   token is encrypted to hide it from other services there.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac
@@ -130,7 +128,7 @@ class TokenSessions(Sessions):
     def _verify_cookie(self, cookie: str, now: float) -> _SessionPayload:
         try:
             payload = msgspec.json.decode(base64_decode(self._create_signer().unsign(cookie)), type=_SessionPayload)
-        except (BadData, msgspec.DecodeError, UnicodeError):
+        except BadData, msgspec.DecodeError, UnicodeError:
             raise build_unauthorized_error() from None
         if payload.expires_at <= now:
             raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
@@ -181,7 +179,7 @@ class KeystoneSessions(Sessions):
         )
         try:
             token = self.log_in(environ)
-        except (AccessError, SettingsError):
+        except AccessError, SettingsError:
             raise build_unauthorized_error(f"Keystone rejected this user, password or project in {domain}") from None
         except ConfigDBSyncError as error:
             raise http_error(503, "Keystone is unavailable", ("Retry-After", "5")) from error
@@ -214,7 +212,7 @@ class KeystoneSessions(Sessions):
     def _decrypt(self, cookie: str) -> str:
         try:
             return self._create_cipher().decrypt(cookie).decode()
-        except (InvalidToken, ValueError):
+        except InvalidToken, ValueError:
             raise build_unauthorized_error() from None
 
     def _create_cipher(self) -> Fernet:

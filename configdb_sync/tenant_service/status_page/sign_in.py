@@ -1,7 +1,5 @@
 """Signing in and out over HTTP: the form, the session cookie, and defenses against guessing and CSRF."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import threading

@@ -1,7 +1,5 @@
 """Every function that reads a YAML file of the user or of Fuel."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Random JSON values, and the strict parser as a reference."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Each distinct block is parsed and hashed once, and the caches never change a result."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

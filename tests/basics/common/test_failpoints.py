@@ -1,7 +1,5 @@
 """A failpoint kills or stops the process at the configured step and count, and nowhere else."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Every reader of a text file reports the line that ``grep -n`` shows, and no reader drops a duplicate key."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Strict parsing, type-exact comparison and hashing of JSON values."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

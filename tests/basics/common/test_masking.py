@@ -1,7 +1,5 @@
 """Secrets in a cloud's settings are never shown."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Whatever surrounds a secret in invalid input, the secret is in no error, traceback, log, stored run or page."""
 
-from __future__ import annotations
-
 import dataclasses
 import importlib
 import itertools
@@ -226,6 +224,6 @@ def test_credentials_are_in_no_repr() -> None:
         for member in vars(importlib.import_module(module.name)).values()
         if isinstance(member, type) and dataclasses.is_dataclass(member) and member.__module__ == module.name
         for field in dataclasses.fields(member)
-        if field.repr and credential.fullmatch(field.name) and re.search(r"str|bytes|Environ", str(field.type))
+        if field.repr and credential.fullmatch(field.name) and re.search(r"\b(str|bytes)\b|Environ", str(field.type))
     ]
     assert exposed_fields == []

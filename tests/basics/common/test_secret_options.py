@@ -1,7 +1,5 @@
 """A service's option is masked by its own name, and every option that OpenStack calls secret is masked."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.basics.common.masking import Masker, contains_mask, is_secret_path

@@ -1,7 +1,5 @@
 """The description of a failed TLS handshake."""
 
-from __future__ import annotations
-
 import ssl
 
 from configdb_sync.basics.common import tls_errors

@@ -1,7 +1,5 @@
 """Values are displayed short and masked, with their first difference visible."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -4,8 +4,6 @@ That format tags each value with its Ruby type, as in ``{"s": "text"}``: ``s`` f
 integer, ``f`` float, ``d`` date, ``t`` time, ``a`` array and ``h`` hash (a list of pairs).
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

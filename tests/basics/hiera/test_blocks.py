@@ -1,7 +1,5 @@
 """Parsing by blocks gives the same values, types, order, warnings and errors as parsing in a single pass."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from typing import Any, NamedTuple

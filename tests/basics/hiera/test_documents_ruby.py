@@ -1,7 +1,5 @@
 """Compare reading and writing with Ruby, for generated and real documents."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """A rewrite changes only the lines of the values that differ, and keeps the edits of other programs."""
 
-from __future__ import annotations
-
 import copy
 import json
 import random

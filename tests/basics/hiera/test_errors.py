@@ -1,7 +1,5 @@
 """Document errors are printable, fit on one line, and accept the caller's context."""
 
-from __future__ import annotations
-
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.errors import format_error_path
 from configdb_sync.errors import DocumentError

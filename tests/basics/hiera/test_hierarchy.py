@@ -1,7 +1,5 @@
 """Parsing ``hiera.yaml`` gives the levels that Hiera reads."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Hostile input (alias bombs, deep nesting, huge sizes, random bytes) yields a value or a ``DocumentError``."""
 
-from __future__ import annotations
-
 import random
 from concurrent.futures import ThreadPoolExecutor
 

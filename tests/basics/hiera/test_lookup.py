@@ -1,7 +1,5 @@
 """Our lookups return the same values as Puppet and Hiera, for generated and real data."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Mapping, Sequence

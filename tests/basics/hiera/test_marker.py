@@ -1,7 +1,5 @@
 """The comment that marks a file with overrides."""
 
-from __future__ import annotations
-
 import re
 import string
 from binascii import hexlify

@@ -1,7 +1,5 @@
 """Plain scalars resolve as in Ruby."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Converting Ruby-only types to JSON and back."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

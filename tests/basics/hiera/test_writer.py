@@ -1,7 +1,5 @@
 """Rewrites change as little as possible and can be reverted byte for byte."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 from collections.abc import Mapping

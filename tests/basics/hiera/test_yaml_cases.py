@@ -1,7 +1,5 @@
 """Known YAML incompatibilities between Ruby and Python. We follow Ruby in each."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Seeded generators of edge-case scalars, JSON values, and valid or corrupted YAML documents."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Loading of settings, with the origin of each value."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The result is either the value without surrounding whitespace, or an error that 
 reveals no secret.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import functools
 import re

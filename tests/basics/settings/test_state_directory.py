@@ -1,7 +1,5 @@
 """The state directory, and the ownership checks for private files."""
 
-from __future__ import annotations
-
 import os
 import stat
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The servers that the client's tests run against."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

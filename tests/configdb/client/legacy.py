@@ -1,7 +1,5 @@
 """A fixture for tuning-box 0.1.0 from PyPI. Import it in a conftest to use it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

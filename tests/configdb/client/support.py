@@ -1,7 +1,5 @@
 """Test doubles for the HTTP and ConfigDB clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

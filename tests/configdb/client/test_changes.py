@@ -1,7 +1,5 @@
 """Read-modify-write never loses an acknowledged change, and reports what it really wrote."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 

@@ -3,8 +3,6 @@
 These tests run the deployment's command against real Keystone and ConfigDB servers, with real TLS.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -7,8 +7,6 @@ their ``Capabilities``, and in two more ways:
 - The embedded server rejects the character NUL in a document.
 """
 
-from __future__ import annotations
-
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

@@ -1,7 +1,5 @@
 """Setting and removing single keys of a document."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """With a faulty server on a real socket, the client never misreads data, hangs or leaks its token."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import tempfile

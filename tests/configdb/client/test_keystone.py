@@ -1,7 +1,5 @@
 """Login against a real Keystone: catalog lookup, and tokens that expire or are revoked during a run."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Compare the merge rule with a simple reference implementation."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

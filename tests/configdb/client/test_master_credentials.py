@@ -1,7 +1,5 @@
 """A ConfigDB server is reached with the master's login and certificate."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

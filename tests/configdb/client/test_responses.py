@@ -1,7 +1,5 @@
 """Parsing of untrusted responses: the result is a value or a ``ValueError``, and messages reveal no content."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Callable

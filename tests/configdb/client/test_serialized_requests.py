@@ -1,7 +1,5 @@
 """Requests to tuning-box never overlap, whereas those to the embedded server do."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 

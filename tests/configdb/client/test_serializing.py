@@ -1,7 +1,5 @@
 """A request in the queue for tuning-box gives up only if the server has stopped responding."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Parsing of typed input, and rendering of values."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

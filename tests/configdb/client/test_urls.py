@@ -1,7 +1,5 @@
 """Base URLs and paths of the ConfigDB API (``docs/reference/configdb-api.md``, Document URLs)."""
 
-from __future__ import annotations
-
 from urllib.parse import unquote, urlsplit
 
 import pytest

@@ -1,7 +1,5 @@
 """Fixtures for an in-process server on SQLite or PostgreSQL."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Helpers shared by the ConfigDB server tests."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

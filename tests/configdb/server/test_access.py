@@ -1,7 +1,5 @@
 """Token authentication, and the author that is recorded in the history."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.infrastructure.web.access import TokenAccess

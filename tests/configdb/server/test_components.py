@@ -1,7 +1,5 @@
 """The component endpoints, which match tuning-box apart from its bugs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.configdb_server import NODE, Api

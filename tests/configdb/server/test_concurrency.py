@@ -1,7 +1,5 @@
 """Concurrent writers: no acknowledged write is lost, and no request fails with a 5xx."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from functools import partial

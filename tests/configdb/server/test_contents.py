@@ -1,7 +1,5 @@
 """Parsing documents into their stored form, with and without the cache."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The resource definition endpoints."""
 
-from __future__ import annotations
-
 from tests.support.configdb_server import NODE, Api
 
 

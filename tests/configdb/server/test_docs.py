@@ -1,7 +1,5 @@
 """Every endpoint and header of the server is documented."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Values, overrides, effective data and ETags, which match tuning-box apart from its bugs."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """The ConfigDB API has no dry run, so it must not perform a write that asks for one."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

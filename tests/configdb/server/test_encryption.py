@@ -3,8 +3,6 @@
 The tests of documents, history and listings also run with encryption.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.configdb.server import schema

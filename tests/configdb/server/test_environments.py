@@ -1,7 +1,5 @@
 """Environments and hierarchy levels."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

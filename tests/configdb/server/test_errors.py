@@ -1,7 +1,5 @@
 """Every error has the fields ``msg``, ``message`` and ``status``, and an accurate message."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Version history: metadata, reading old versions, reverting and pruning."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 from urllib.parse import quote

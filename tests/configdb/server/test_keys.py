@@ -1,7 +1,5 @@
 """Key operations, which follow tuning-box and report every bad path as ``KeyPathError``."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 from typing import Any

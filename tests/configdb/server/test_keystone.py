@@ -1,7 +1,5 @@
 """Keystone authentication: users, projects, the token cache, revoked tokens and outages."""
 
-from __future__ import annotations
-
 import os
 from datetime import timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Limits on document size, names and error message length."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest.mock import Mock

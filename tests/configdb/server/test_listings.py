@@ -1,7 +1,5 @@
 """The endpoints that list a node's ETags and an environment's overrides."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import HealthCheck, given, settings

@@ -1,7 +1,5 @@
 """Creating and migrating the server's database."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -5,8 +5,6 @@ definition or environment was deleted afterwards. No request may fail with a 5xx
 change does not explain.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Routing of the URLs below an environment, which follows tuning-box."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

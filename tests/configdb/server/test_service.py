@@ -1,7 +1,5 @@
 """The server as a process: its command, TLS, exposure checks and concurrent processes."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """The number of statements that a request sends to PostgreSQL. Each one costs about a tenth of a PUT's time."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from sqlalchemy import event

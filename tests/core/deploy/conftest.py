@@ -1,7 +1,5 @@
 """A cloud whose fake Nailgun runs tasks that read the nodes' files, and manage services, as Fuel's manifests do."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Three controllers with daemons under Upstart, Apache and Pacemaker, and the values that break them."""
 
-from __future__ import annotations
-
 import re
 
 from tests.core.deploy.conftest import FuelCloud

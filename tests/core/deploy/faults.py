@@ -1,7 +1,5 @@
 """Ways to interrupt a rollout, or to make a node fail during one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

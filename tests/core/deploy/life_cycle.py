@@ -11,8 +11,6 @@ plugin       enabled or disabled. Nailgun allows a change at any time between de
 ===========  ===================================================================================================
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from dataclasses import dataclass, field

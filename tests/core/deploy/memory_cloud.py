@@ -4,8 +4,6 @@ Planning, the rollout, its tracker and its journal are the product's, and the fa
 Most of the time of a ``FuelCloud`` goes to ConfigDB and the sync, so here the rules and the Hiera files are in memory.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """The tables of files and hazards agree with the catalogs that Puppet compiles from Fuel 9.2's manifests."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which keys are due, which of them need Fuel's tasks, and which options the services refuse."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An option that no backend of Cinder reads is not deployed, and the plan names the key that works."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 from unittest import mock

@@ -1,7 +1,5 @@
 """Who shares a batch, what a plan announces, and when a peer can stand in."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The ``deploy`` command."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """One bad value costs one controller of three, and the printed way back repairs it."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The stored counts are trusted only while every write to ConfigDB is accounted for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import timedelta

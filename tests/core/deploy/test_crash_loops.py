@@ -1,7 +1,5 @@
 """A crashing daemon can be repaired in one command, and fails only a batch that changes its options."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

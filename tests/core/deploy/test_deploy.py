@@ -1,7 +1,5 @@
 """``deploy`` redeploys the affected nodes in batches, and handles each of Nailgun's traps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An option goes live without Fuel's tasks, and a node on which it fails gets its old lines back."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest import mock

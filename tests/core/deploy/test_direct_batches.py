@@ -1,7 +1,5 @@
 """A direct batch keeps the old lines until it has passed, and puts them back if it fails or is interrupted."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """A report that ends badly says what failed, the current state and one next step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 from unittest import mock

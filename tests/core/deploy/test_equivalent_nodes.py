@@ -1,7 +1,5 @@
 """A list and a dry run read one of the nodes that are alike, and say the same as if they had read all."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing
 from dataclasses import replace

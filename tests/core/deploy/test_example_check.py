@@ -4,8 +4,6 @@
 APIs are scripted, so that they can fail at a chosen step.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """A failed value stays stopped by whatever route it comes back, and every overview says so."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A value that has failed a check reaches no further node, until a retry passes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 from unittest import mock

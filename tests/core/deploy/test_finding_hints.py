@@ -4,8 +4,6 @@ Each case causes a finding. The test then runs the commands that the finding its
 something that is not a command, the case returns a ``Step`` that quotes the hint and does what it says.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The plan lists the hand edits that a rollout takes along, and no other edit is deployed."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """When an item counts as healthy, and when a cluster can spare a member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

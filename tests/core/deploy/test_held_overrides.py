@@ -1,7 +1,5 @@
 """A held node keeps its values, whatever happens to the overrides that overlap the held keys."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from contextlib import closing

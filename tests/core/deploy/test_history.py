@@ -1,7 +1,5 @@
 """What the outputs say about a hold is true, and the hold ends when Fuel makes it obsolete."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from unittest import mock

@@ -1,7 +1,5 @@
 """A rollout holds its whole change before the first batch, and only its success releases it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """After an interruption, the next ``deploy`` follows the same transaction and finishes the work."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.api import ExitCode, ServiceStoppedError, SettingsError

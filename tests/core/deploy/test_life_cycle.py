@@ -1,7 +1,5 @@
 """The status ends with what it describes. ``test_life_cycle_machine.py`` combines these transitions at random."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

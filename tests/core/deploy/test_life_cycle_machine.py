@@ -1,7 +1,5 @@
 """In no history of Fuel's transitions does the status say something that is false about the nodes."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from contextlib import ExitStack

@@ -3,8 +3,6 @@
 The node is a ``Container`` with the daemons of ``small_services``. Nailgun is the tests' fake.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

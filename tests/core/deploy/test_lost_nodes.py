@@ -1,7 +1,5 @@
 """A node that reboots or stops responding during its check leaves the rollout unfinished, not failed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """A stage that Fuel calls ready although it has not run deploys nothing, and is reported."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path

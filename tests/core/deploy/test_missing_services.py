@@ -1,7 +1,5 @@
 """An option goes only to the nodes that have its service, so that no task of Fuel fails because of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock

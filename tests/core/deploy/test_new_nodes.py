@@ -1,7 +1,5 @@
 """The services of new nodes are restarted, but only one node is at risk, and never a controller."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError

@@ -1,7 +1,5 @@
 """Whatever has happened before, a command that only observes does not change the plan."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from itertools import permutations

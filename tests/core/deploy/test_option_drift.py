@@ -1,7 +1,5 @@
 """An edit of an overridden option in its service's file is a finding, and ``deploy`` repairs it."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

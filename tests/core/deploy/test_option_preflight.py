@@ -1,7 +1,5 @@
 """A rollout asks the installed services about its options before its first batch."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

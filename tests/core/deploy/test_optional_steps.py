@@ -1,7 +1,5 @@
 """A bug in work that Puppet does not depend on is reported, and does not fail a stage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial

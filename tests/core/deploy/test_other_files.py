@@ -1,7 +1,5 @@
 """All files whose readers are unknown are handled alike, whatever their resource types are called."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A plan shows what each node runs and will run, then the restarts, the interruptions and the notes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

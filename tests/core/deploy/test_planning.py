@@ -1,7 +1,5 @@
 """Which nodes share a batch, how the plan reads, and what a noop run may show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from itertools import starmap

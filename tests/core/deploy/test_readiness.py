@@ -1,7 +1,5 @@
 """A batch passes only if the APIs, routers, DHCP servers and volume backends that worked before it still work."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Every output counts, plans and shows only the nodes that exist. A removed node's data is kept."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from unittest import mock

@@ -1,7 +1,5 @@
 """A repair is possible while Fuel has saved changes, Fuel skips none of them, and a way back is accepted."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

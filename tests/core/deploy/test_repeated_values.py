@@ -1,7 +1,5 @@
 """A rule that repeats what a node already runs needs no batch, and any doubt about that means that it does."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace
 from typing import Any

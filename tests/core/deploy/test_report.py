@@ -1,7 +1,5 @@
 """Nailgun's history decides whether a transaction did its work, whatever the transaction's own status."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.basics.common.masking import Masker

@@ -1,7 +1,5 @@
 """A doubt about a computed file does not stop a rollout, which often settles it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.deploy.conftest import FuelCloud

@@ -1,7 +1,5 @@
 """An override does not stay deployed if one of Fuel's tasks may have kept it from a service."""
 
-from __future__ import annotations
-
 import json
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """A daemon that a batch restarts must pass its own probes, whatever they said before."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.api import ExitCode

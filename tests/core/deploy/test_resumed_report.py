@@ -1,7 +1,5 @@
 """The report tells the truth about what a rollout did to finish an earlier one, however it ends."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import pytest

@@ -1,7 +1,5 @@
 """The advice after a failed rollout never brings a bad value back."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -8,8 +8,6 @@ The model knows nothing of how the product holds a change. When a plan is confir
 Fuel may deploy, and add a node, at any point of a rollout, which may end in any way.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections import defaultdict
@@ -17,7 +15,7 @@ from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -60,7 +58,7 @@ ROLLOUTS: dict[str, Any] = {
     "adds_node": st.booleans(),
 }
 
-Pair: TypeAlias = tuple[str, object]
+type Pair = tuple[str, object]
 
 
 def build_value(key: str, number: int) -> Any:

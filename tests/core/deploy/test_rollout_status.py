@@ -1,7 +1,5 @@
 """Rollouts and offline nodes in the status that tenants read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from unittest import mock
 

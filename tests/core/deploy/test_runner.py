@@ -1,7 +1,5 @@
 """What keeps a rollout from starting a batch, and what stops it after one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """An option that only Neutron's server uses restarts no agent, neither now nor in a later rollout."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

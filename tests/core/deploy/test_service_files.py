@@ -1,7 +1,5 @@
 """A change is judged by what each daemon will read, and the way back costs what the way there did."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

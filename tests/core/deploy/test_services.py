@@ -1,7 +1,5 @@
 """``deploy`` succeeds only if every service still runs, and has read its options."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import pytest

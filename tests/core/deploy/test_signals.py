@@ -1,7 +1,5 @@
 """Real signals to a process that runs ``deploy``, and what the other commands say after it has been killed."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """When a series of samples shows that an item is stable, and when that it has failed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

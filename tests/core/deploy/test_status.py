@@ -1,7 +1,5 @@
 """Status, lists, the watch, the metrics and the post stage tell pending, synced and deployed apart."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A request to stop leaves no batch open, and any other exit says what is still open."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal

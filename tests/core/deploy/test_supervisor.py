@@ -1,7 +1,5 @@
 """The supervisor of the services verifies what it writes, and touches nothing else."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A transaction counts only if it is known to have done its work, and is followed after an interruption."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 from unittest import mock

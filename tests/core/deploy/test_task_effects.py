@@ -1,7 +1,5 @@
 """A plan announces what Fuel's tasks restart or start unasked."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest import mock

@@ -1,7 +1,5 @@
 """Which of Fuel's own transactions count as a deployment of a key, and what takes that back."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """Whatever happens to a node, "deployed" after a sync implies that its service has the current value."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

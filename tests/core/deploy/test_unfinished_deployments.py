@@ -1,7 +1,5 @@
 """A deployment can end at any point. What its tasks wrote is Fuel's, and a later edit is still an edit."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from functools import partial

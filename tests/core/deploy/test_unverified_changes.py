@@ -1,7 +1,5 @@
 """Fuel may deploy a change that no rollout has tried, but the operator is told, and the nodes are checked."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest import mock
 

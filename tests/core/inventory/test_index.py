@@ -1,7 +1,5 @@
 """The index of nodes in ConfigDB is only a cache."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

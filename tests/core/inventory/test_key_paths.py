@@ -1,7 +1,5 @@
 """One syntax for key paths, and access to the values at them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

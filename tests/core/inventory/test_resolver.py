@@ -1,7 +1,5 @@
 """One resolver for node names, roles and levels."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.configdb.client.addresses import Addresses

@@ -1,7 +1,5 @@
 """Rules and node data for tests of pure functions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Commands that several tests run on a ``Cloud``."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

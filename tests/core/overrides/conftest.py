@@ -3,8 +3,6 @@
 To run a test on one server only, mark it with ``@pytest.mark.parametrize("server", ["sqlite"])``.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import uuid
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ The behavior is that of Fuel 9.2. The upload and ``globals`` are skipped unless 
 ordered with the stages ``main`` and ``post``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Interrupt an operation at an exact point, to run another one or to simulate a kill."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 

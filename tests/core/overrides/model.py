@@ -4,8 +4,6 @@ This is the oracle of ``test_machine.py``, so it must import nothing from the pa
 rules never conflict.
 """
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Check that all outputs agree about each key, and that the files confirm it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Export and apply overrides files, through the API and the command line."""
 
-from __future__ import annotations
-
 import json
 import stat
 import time

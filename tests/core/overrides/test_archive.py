@@ -1,7 +1,5 @@
 """The changes that no longer fit in the rules document are archived exactly once, and can be purged."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Output starts with the result, and does not grow with the number of nodes that share a cause."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """An override changes only what it names. Concurrent changes are in ``test_races.py``."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A rule that replaces a whole list is reported once Fuel changes that list."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.cloud import Cloud

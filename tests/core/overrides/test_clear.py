@@ -1,7 +1,5 @@
 """Removing all overrides at once, and --sync on the commands that change overrides."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

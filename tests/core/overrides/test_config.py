@@ -1,7 +1,5 @@
 """Raw documents beside rules."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A record that is damaged in any way counts as lost, never as "nothing is overridden"."""
 
-from __future__ import annotations
-
 import copy
 import zlib
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """--debug says what became of each rule and document, without keys or values."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

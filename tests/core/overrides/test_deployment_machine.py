@@ -4,8 +4,6 @@
 overridden values, and only what an operator relies on is asserted.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Iterator, Sequence

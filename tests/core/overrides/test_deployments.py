@@ -1,7 +1,5 @@
 """A stage fails only if a deploying node could otherwise get wrong values."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from typing import Any

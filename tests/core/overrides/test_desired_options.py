@@ -1,7 +1,5 @@
 """A rule's value reaches the service's file, whatever else says ``ensure: absent``."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Only an editor that holds the environment's lock can write."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor

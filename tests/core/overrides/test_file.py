@@ -1,7 +1,5 @@
 """The format of the overrides file."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from importlib import resources

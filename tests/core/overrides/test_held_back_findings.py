@@ -1,7 +1,5 @@
 """A sync reports a value that a raw override holds back, without waiting for the watcher."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

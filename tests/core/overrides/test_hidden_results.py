@@ -1,7 +1,5 @@
 """A file above ``globals`` can hide what Fuel's ``globals`` task derives from an override."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """An option that is written and read, but does not have the expected effect, gets a warning."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.core.overrides.option_validation import find_file_warnings

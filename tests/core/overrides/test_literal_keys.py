@@ -1,7 +1,5 @@
 """A raw override whose key is written as on the command line gets a warning with the form that works."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys

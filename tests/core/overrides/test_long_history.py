@@ -1,7 +1,5 @@
 """Commands show who changed a key, even after many later changes, and a sync does not pay for that."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """After any history, a sync gives each file Fuel's latest values plus the overrides in force."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

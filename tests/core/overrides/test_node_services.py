@@ -1,7 +1,5 @@
 """Which options a node gets, given its roles, Fuel's settings and the files that were seen."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The node commands, and one resolver for all commands."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A tool lists the nodes with the values that Puppet reads, and can tell them from masked values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path

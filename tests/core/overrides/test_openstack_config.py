@@ -1,7 +1,5 @@
 """``override apply`` takes the files of Fuel's ``openstack-config``."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

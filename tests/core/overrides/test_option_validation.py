@@ -1,7 +1,5 @@
 """``override`` and ``lookup`` ask the installed service about its options."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """A sync tells its own writes, Fuel's and a person's apart, and asks where it cannot."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from typing import Any

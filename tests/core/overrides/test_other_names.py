@@ -1,7 +1,5 @@
 """Fuel's ``globals`` task stores some settings under several names, and an override changes only one."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Overrides that other tools write through the ConfigDB API."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode

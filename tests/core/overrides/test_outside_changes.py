@@ -1,7 +1,5 @@
 """The status follows the overrides that another machine changes in the same ConfigDB."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """The overview describes the cloud, whatever the last run covered, and a command syncs only its nodes."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Free text from other plugins is masked for tenants, and Fuel's own data remains readable."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

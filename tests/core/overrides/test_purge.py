@@ -1,7 +1,5 @@
 """After a tenant's purge, no file of the master has its secrets, and the next sync removes its overrides."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 import subprocess

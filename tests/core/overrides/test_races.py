@@ -3,8 +3,6 @@
 One operation is paused before one of its requests while the other runs to its end, so no test depends on timing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import count, permutations, product

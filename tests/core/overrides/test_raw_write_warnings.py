@@ -1,7 +1,5 @@
 """A write through the ConfigDB API gets the warnings that the ``config`` commands print."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Changes of rules name the tasks that may read their keys, and accept new keys that have a reader."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Hiera itself returns a rule's value in every kind of lookup, on files that Fuel wrote."""
 
-from __future__ import annotations
-
 import copy
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Precedence, placement and conflicts of rules, and the states that follow."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import permutations
 from typing import Any

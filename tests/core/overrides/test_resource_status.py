@@ -1,7 +1,5 @@
 """Tenants and operators read one status, which follows its causes in both directions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial

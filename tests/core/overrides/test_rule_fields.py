@@ -3,8 +3,6 @@
 The tests follow the declaration of ``Rule``, so they also cover a field that is added later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import closing
 from dataclasses import MISSING, fields, replace

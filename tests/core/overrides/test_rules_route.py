@@ -1,7 +1,5 @@
 """A tool declares a named set of rules over HTTP."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterator

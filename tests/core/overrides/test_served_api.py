@@ -1,7 +1,5 @@
 """On ``serve configdb``, another tool's write means what ``config override`` means."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """The data sources that tuning-box 0.1.0 keeps in extra components survive a move to another server."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An option of a service takes one rule under ``configuration``, and leaves the other options alone."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Only what was seen in a node's files changes the state of its keys, and all outputs have that state."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any

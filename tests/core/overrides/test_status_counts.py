@@ -1,7 +1,5 @@
 """``status`` reads the nodes' documents only if its stored counts may be wrong, and is right either way."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from unittest import mock
 

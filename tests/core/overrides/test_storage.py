@@ -1,7 +1,5 @@
 """Rules survive damage and moves, hide sensitive values, and cost an idle sync almost nothing."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """An API request that breaks the next sync gets a warning, and the repair from ``doctor`` works."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

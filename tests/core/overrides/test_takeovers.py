@@ -1,7 +1,5 @@
 """A rule that a file or the command line only takes over is not changed, in any output."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

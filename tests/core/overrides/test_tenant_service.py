@@ -1,7 +1,5 @@
 """Rules and raw overrides through the tenant API, the status page and a tenant's life cycle."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

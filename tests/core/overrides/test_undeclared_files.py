@@ -1,7 +1,5 @@
 """A file that contains overrides is never silently forgotten."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """One log of runs and changes, and undo."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 
 import pytest

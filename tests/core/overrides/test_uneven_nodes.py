@@ -1,7 +1,5 @@
 """The faults that generated clouds have revealed. See ``tests/core/sync/test_generated_clouds.py``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Bad rules are rejected, and values take the type of those they replace."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

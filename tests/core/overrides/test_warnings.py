@@ -1,7 +1,5 @@
 """No outdated value stays on a node without a warning."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """What the watch reports and counts about rules and raw overrides."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.overrides.commands import run_watch

@@ -1,7 +1,5 @@
 """The examples in the docstrings of the hard functions are true."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from inspect import getdoc
 from textwrap import indent

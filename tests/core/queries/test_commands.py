@@ -1,7 +1,5 @@
 """The commands ``lookup``, ``find`` and ``diff``."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

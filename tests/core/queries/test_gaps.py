@@ -1,7 +1,5 @@
 """A lookup gives Hiera's result, or names what it did not evaluate."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

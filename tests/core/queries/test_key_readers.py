@@ -1,7 +1,5 @@
 """``lookup --explain`` names the readers of a key, and merges as they do."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

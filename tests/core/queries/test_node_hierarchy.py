@@ -1,7 +1,5 @@
 """Lookups and overrides follow each node's hiera.yaml."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

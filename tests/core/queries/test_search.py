@@ -1,7 +1,5 @@
 """Patterns for keys and values, and grouping nodes by value."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.basics.common.jsonvalues import ABSENT

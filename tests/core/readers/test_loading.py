@@ -1,7 +1,5 @@
 """Manifests are found on a master or through a setting, and scanned again only after a change."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

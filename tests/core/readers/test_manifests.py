@@ -1,7 +1,5 @@
 """The scan follows each way in which a task's manifest gets a value, and names what it cannot follow."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Which tasks run on a node, and which of them a change of ``configuration`` concerns."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

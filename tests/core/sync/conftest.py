@@ -1,7 +1,5 @@
 """Fixtures shared by the sync tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

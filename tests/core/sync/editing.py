@@ -1,7 +1,5 @@
 """Edits that a node may make to a file around the overrides in it. Blocks are unindented lowercase keys."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """A node's file for tests of the pure decisions."""
 
-from __future__ import annotations
-
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.marker import Marker, replace_marker

@@ -1,7 +1,5 @@
 """Check every node that a run skips because of its fingerprint against a full examination."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

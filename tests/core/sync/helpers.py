@@ -1,7 +1,5 @@
 """Helpers to prepare and inspect ConfigDB, and to kill runs."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest import mock

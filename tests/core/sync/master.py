@@ -1,7 +1,5 @@
 """A master that runs syncs without the command line, which costs several times as much as a small sync itself."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A file is written only after ConfigDB has confirmed its data, and a record always describes it."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

@@ -1,7 +1,5 @@
 """A node's own values are distinguished from the overrides written to its file."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """``node restore`` replaces a file that cannot be parsed with the stored version, and keeps a copy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A master without records does not pass on to a node that its values were deleted or replaced."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass
 from pathlib import Path

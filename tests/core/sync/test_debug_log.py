@@ -1,7 +1,5 @@
 """``--debug`` says why each file was uploaded, written or left, and whose change it was taken for."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The decision on one document, in a single run and over a sequence of runs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

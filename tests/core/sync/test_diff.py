@@ -1,7 +1,5 @@
 """Changes are shown leaf by leaf, without secrets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@ It is faster than ``test_sync_machine``, so it explores more: files are edited a
 picks a side, nodes move to another environment, and runs are killed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import re

@@ -1,7 +1,5 @@
 """``status`` shows why a stage failed, even if its sync never started."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Bad input or a failing server gives a clear error, and the rest is still synced."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sqlite3

@@ -1,7 +1,5 @@
 """What a run keeps of a failed node is small, however large the node's files and its faults are."""
 
-from __future__ import annotations
-
 import gc
 import shutil
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Unchanged nodes are recognized by their digests, and every change is noticed."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

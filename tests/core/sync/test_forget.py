@@ -1,7 +1,5 @@
 """``node forget`` shows the data of removed nodes, and deletes it on request."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

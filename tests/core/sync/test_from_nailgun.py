@@ -1,7 +1,5 @@
 """Syncs from Nailgun's deployment data, and later syncs from the nodes' files."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path

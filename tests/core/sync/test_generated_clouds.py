@@ -4,8 +4,6 @@ Nothing may crash, and every stage must pass. Real Hiera must return each overri
 Clearing the overrides must restore every byte. A seed determines the cloud and its whole history.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """An override that Fuel's ``globals`` task copied to a new node does not become a base value."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

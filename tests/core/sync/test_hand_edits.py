@@ -1,7 +1,5 @@
 """A restore undoes edits, but never what Fuel wrote, and never brings back a secret that Fuel may have retired."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

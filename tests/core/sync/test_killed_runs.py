@@ -1,7 +1,5 @@
 """After a real process is killed at any point, the next run converges without redoing work."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """An environment that fuel-plugin-lcm filled is refused, and the steps of the guide work."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

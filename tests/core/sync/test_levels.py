@@ -1,7 +1,5 @@
 """Every command finds the same level for a node, even if the level values are not node IDs."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A run starts no step that it may not finish in time, and stops when the server is unavailable."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Whatever happens to the records, an override is never uploaded, and the node's own value is never lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

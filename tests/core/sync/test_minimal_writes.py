@@ -1,7 +1,5 @@
 """A sync changes only the lines of overridden values, so that other tools can edit the file as text."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

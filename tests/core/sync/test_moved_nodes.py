@@ -1,7 +1,5 @@
 """Overrides in the files of a node that moves to another environment do not become its own values."""
 
-from __future__ import annotations
-
 import itertools
 from pathlib import Path
 from typing import Any

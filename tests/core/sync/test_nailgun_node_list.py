@@ -1,7 +1,5 @@
 """With Nailgun configured, its node list verifies, selects and skips nodes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Nailgun's data is split as Fuel's files are, and its upload leaves the overrides in those files removable."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

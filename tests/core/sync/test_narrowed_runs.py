@@ -1,7 +1,5 @@
 """A run that looks at only some nodes refuses whatever a full run refuses."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What a run refuses to upload or to write."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Each row of the decision table in the docstring of ``find_origin`` is what the function does."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any

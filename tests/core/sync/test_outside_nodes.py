@@ -1,7 +1,5 @@
 """Nodes outside a deployment never fail it, and nodes inside it must have their files."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which values in a plugin's file are copies of an override, and when they follow it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Syncing each real environment in the data directory, which may be a user's own."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

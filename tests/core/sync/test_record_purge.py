@@ -1,7 +1,5 @@
 """A purge erases the secrets in the records, and keeps what it takes to undo the overrides."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Missing parts of an environment are created, existing ones are kept, and failures are reported."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Only a node that is known to be gone is forgotten, and what its files may still need is kept."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Markdown is safe to paste into a ticket, whatever the keys, values and names contain."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

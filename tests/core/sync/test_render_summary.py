@@ -1,7 +1,5 @@
 """What many nodes have in common is shown once."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.core.sync.diff import LeafChange

@@ -1,7 +1,5 @@
 """The run that sees Fuel change a value notes in the ledger what the overrides have made stale."""
 
-from __future__ import annotations
-
 from configdb_sync.core.sync.decide.rendered_rules import add_copies_to_ledger
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_data, build_rule

@@ -1,7 +1,5 @@
 """How many requests a run sends, and that the ones it saves hide no change."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path

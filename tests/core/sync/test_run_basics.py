@@ -1,7 +1,5 @@
 """Component names, safety checks, the file lock, the circuit breaker and the exit codes of runs."""
 
-from __future__ import annotations
-
 import multiprocessing
 import threading
 import time

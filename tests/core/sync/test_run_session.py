@@ -1,7 +1,5 @@
 """When a run stops or refuses to start, and what it leaves in the history."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Plans, approvals, idle runs, time limits, stages and the run history on the command line."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

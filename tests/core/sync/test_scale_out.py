@@ -3,8 +3,6 @@
 The work is counted in the functions that every parser and serializer ends up in, so a new caller is counted too.
 """
 
-from __future__ import annotations
-
 import json
 import marshal
 import shutil

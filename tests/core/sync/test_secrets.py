@@ -1,7 +1,5 @@
 """Secrets appear in no output, report, log or argument list, and only in the rows that store values."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which failures stop a deployment, and what its log says."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

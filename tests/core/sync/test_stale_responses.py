@@ -1,7 +1,5 @@
 """A stale or wrong response never removes anything, and never turns an override into a node's value."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress

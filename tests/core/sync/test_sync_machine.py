@@ -4,8 +4,6 @@ The model is the text that each node last wrote to each file (``NodeText``). Eve
 Overrides are read from ConfigDB itself.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A run that is killed while it writes a file leaves no key in doubt."""
 
-from __future__ import annotations
-
 import itertools
 from pathlib import Path
 

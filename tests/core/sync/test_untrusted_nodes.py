@@ -1,7 +1,5 @@
 """Whoever controls a node's files gains no overrides, and cannot hang the master or drive its terminal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A scripted STOMP broker on a real socket, for failures that a real broker cannot be made to produce."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

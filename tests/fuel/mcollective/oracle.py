@@ -1,7 +1,5 @@
 """Runs Ruby's own Marshal in a long-lived process, as a reference for our codec."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Iterator

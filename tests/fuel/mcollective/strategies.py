@@ -1,7 +1,5 @@
 """Hypothesis strategies for Ruby values and for corrupting their dumps."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from configdb_sync.fuel.mcollective.marshal import RubyValue, String, Symbol

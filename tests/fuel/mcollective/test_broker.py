@@ -1,7 +1,5 @@
 """Connections to misbehaving brokers, on real sockets."""
 
-from __future__ import annotations
-
 import logging
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The broker health check, which sends a message to itself through both exchanges."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Parsing ``client.cfg`` the way MCollective does, and routing messages on RabbitMQ."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

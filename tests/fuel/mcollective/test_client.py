@@ -1,7 +1,5 @@
 """RPC calls to misbehaving nodes and brokers, on real sockets."""
 
-from __future__ import annotations
-
 import base64
 import logging
 import select

@@ -1,7 +1,5 @@
 """Our messages compared with those that Ruby serialized, and the handling of forged ones."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Splitting a STOMP byte stream into frames, regardless of how it is chunked (STOMP 1.2)."""
 
-from __future__ import annotations
-
 import contextlib
 import tracemalloc
 

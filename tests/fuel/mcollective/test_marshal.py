@@ -1,7 +1,5 @@
 """The Marshal codec compared with Ruby in both directions, and with malicious input."""
 
-from __future__ import annotations
-
 import contextlib
 import tracemalloc
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The scheduling of nodes within one call."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """TLS connections to the broker on real sockets: verification and timeouts."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

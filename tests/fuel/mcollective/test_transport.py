@@ -1,7 +1,5 @@
 """Fuzzing the transport with arbitrary data from the socket."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

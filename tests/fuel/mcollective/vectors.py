@@ -1,7 +1,5 @@
 """An ``execute_shell_command`` request and its reply, as serialized by Ruby with the pre-shared key ``unset``."""
 
-from __future__ import annotations
-
 PSK = b"unset"
 REQUEST_ID = "0123456789abcdef0123456789abcdef"
 REQUEST_HASH = "27d5110858c8e005c2e3769aae879a53"

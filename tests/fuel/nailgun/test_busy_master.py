@@ -1,7 +1,5 @@
 """What a stage must learn from Nailgun does not depend on a further login, which may time out."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The Nailgun client with recorded and malformed responses, and how it handles the token."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A Nailgun that hangs costs a stage one timeout, however many clients the stage creates."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """The dashboard link is created, updated and removed, and never fails a deployment."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Logging in to Nailgun through Keystone."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

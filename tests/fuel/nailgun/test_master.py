@@ -3,8 +3,6 @@
 A real Keystone and the fake Nailgun run behind a real nginx that redirects HTTP to HTTPS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Matching nodes against Nailgun's node list, and deciding which ones to skip."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Transactions recorded from real Nailgun servers, replayed against both the client and the fake Nailgun."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """The fields that the Fuel UI treats as secret."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.fuel.nailgun import model

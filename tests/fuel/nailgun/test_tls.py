@@ -1,7 +1,5 @@
 """Verification of Nailgun's certificate, and the redirect from HTTP to HTTPS."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Running tasks through Nailgun and following them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

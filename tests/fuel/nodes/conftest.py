@@ -1,7 +1,5 @@
 """Fixtures shared by the tests of local and remote writing."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Nodes with their own processes, network, users, ``/etc`` and state directories, for this machine's programs."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """A directory in place of a node's ``/proc``, so that a test without root can have processes of several users."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from dataclasses import dataclass

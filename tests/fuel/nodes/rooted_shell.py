@@ -1,7 +1,5 @@
 """A real shell for the scripts of ``nodes.services``, whose fixed paths lead into a test's directory."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Runs the real node commands in a local shell, with a directory in place of the node's ``/``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

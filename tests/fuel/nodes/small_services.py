@@ -4,8 +4,6 @@ The daemons run as their service's user and read their files with Mitaka's oslo.
 modes that Ubuntu's packages give them.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -4,8 +4,6 @@ That version reads a character class or an interval as ordinary characters, so a
 Later versions have both, so running the scripts here would not show it.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

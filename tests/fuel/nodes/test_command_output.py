@@ -1,7 +1,5 @@
 """Fuzzing the parsers of command output, which is untrusted."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Which processes the real node programs take for daemons, and which files those read."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

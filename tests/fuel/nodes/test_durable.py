@@ -3,8 +3,6 @@
 The file system is on a loop device. Copying its image loses whatever has not been flushed, as a power failure would.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

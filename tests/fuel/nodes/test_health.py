@@ -1,7 +1,5 @@
 """The parsers of the health checks, with the formats of Pacemaker 1.1.12 and HAProxy 1.5."""
 
-from __future__ import annotations
-
 import pytest
 
 from configdb_sync.fuel.nodes.health import CHECKS, MEMBERSHIP, HealthSample, get_program, parse_health

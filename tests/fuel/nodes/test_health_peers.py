@@ -1,7 +1,5 @@
 """The real scripts against real Apache with mod_wsgi, HAProxy and RabbitMQ."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from unittest import mock

@@ -1,7 +1,5 @@
 """Removing the Hiera backend over the bus leaves nothing behind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """End-to-end syncs of a recorded environment over a real bus with real daemons."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import os

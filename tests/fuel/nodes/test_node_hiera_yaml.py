@@ -1,7 +1,5 @@
 """A node's hiera.yaml is read safely along with its settings files, from trees and over the bus."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

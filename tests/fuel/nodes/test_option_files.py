@@ -1,7 +1,5 @@
 """The real programs that read, write and restore the services' files. oslo.config judges the results."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import tempfile

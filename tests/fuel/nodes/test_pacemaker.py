@@ -3,8 +3,6 @@
 The daemons are stand-ins. Each test breaks a different one, so that the tests can share the cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

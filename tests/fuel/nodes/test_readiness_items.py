@@ -1,7 +1,5 @@
 """The probes of the APIs and of Galera, with recordings of Mitaka's services and with a real Keystone."""
 
-from __future__ import annotations
-
 import csv
 import json
 import re

@@ -3,8 +3,6 @@
 The daemons only sleep. The tables have those columns of Mitaka's that the probes read.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from unittest import mock

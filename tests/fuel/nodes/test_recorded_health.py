@@ -3,8 +3,6 @@
 The tools are stubs that replay recordings of Pacemaker 1.1, HAProxy 1.5 and 1.6, ``ss``, Upstart and Ceph.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Writing to a node by running the real commands in a local shell."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

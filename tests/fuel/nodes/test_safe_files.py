@@ -1,7 +1,5 @@
 """The real node programs read and write no file that the service's user could not. The kernel is the judge."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

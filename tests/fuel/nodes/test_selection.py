@@ -1,7 +1,5 @@
 """Narrowing a node source to the nodes that Nailgun lists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """The node health check that ``doctor`` runs, and how it reports each kind of failure."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 from collections.abc import Iterator, Mapping, Sequence

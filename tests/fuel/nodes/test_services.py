@@ -3,8 +3,6 @@
 Puppet is real. The init systems are stubs that print what the real tools print, and ``/proc`` is a directory.
 """
 
-from __future__ import annotations
-
 import shlex
 import sys
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """The checks of Ceph and MongoDB. The clients' stand-ins reply as Ceph 16 and MongoDB 4.2 do."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

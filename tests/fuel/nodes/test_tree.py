@@ -159,7 +159,7 @@ def test_descriptors_are_closed_on_errors(tmp_path: Path) -> None:
             try:
                 with tree.resolve(path):
                     raise KeyError
-            except (KeyError, OSError):
+            except KeyError, OSError:
                 pass
     assert count_open_descriptors() == descriptor_count
 

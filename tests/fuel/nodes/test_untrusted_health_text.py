@@ -3,8 +3,6 @@
 The real scripts run with oslo.config and SQLAlchemy. Only the process table is simulated.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

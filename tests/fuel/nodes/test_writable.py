@@ -1,7 +1,5 @@
 """The ``writable`` setting, for both local trees and MCollective."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ The RPM contains no bytecode, and every installation empties the launcher's cach
 and the standard library again would take several seconds each time.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Fixtures for the RPM and for a master on which it is installed."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -6,8 +6,6 @@ matching role (default ``*``), and to the master only if they name it. Names and
 expressions. A relation that matches nothing is silently dropped.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Whole deployments with the installed plugin, on simulated nodes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from urllib.parse import urlsplit
 

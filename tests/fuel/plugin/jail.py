@@ -4,8 +4,6 @@ It contains copies of a few commands, and mounts of this machine's libraries, ``
 in its own mount namespace and shares this machine's loopback interface.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 It sees only the plugin's units and a few empty targets, and has its own cgroup, mount and network namespaces.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import subprocess

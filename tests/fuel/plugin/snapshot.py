@@ -1,7 +1,5 @@
 """The files in Fuel's support snapshot, according to ``DUMP`` in the Nailgun settings of 9.0 to newton."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

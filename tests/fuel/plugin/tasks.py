@@ -1,7 +1,5 @@
 """Configure and run the plugin's tasks in a jail, as Fuel and Astute do."""
 
-from __future__ import annotations
-
 import subprocess
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How the command on a master configures the memory allocator."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

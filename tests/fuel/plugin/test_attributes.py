@@ -1,7 +1,5 @@
 """Converting the plugin's attributes to settings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

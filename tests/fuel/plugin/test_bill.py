@@ -1,7 +1,5 @@
 """The build stops unless it knows the name, version and license of everything that it bundles."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

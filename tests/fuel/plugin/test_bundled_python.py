@@ -1,7 +1,5 @@
 """Storage works with the RPM's Python, whose SQLite has another version and other defaults than the tests'."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

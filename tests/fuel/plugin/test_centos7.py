@@ -3,8 +3,6 @@
 ``centos7.json`` pins what is in the root. As on a master, ``/bin/sh`` is bash and there is no C.UTF-8 locale.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """On a master, the login of the ``fuel`` client applies unless another is configured."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Conda packages are pinned, verified and installed without conda. The channel here is a local one."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

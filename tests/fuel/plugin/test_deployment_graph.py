@@ -1,7 +1,5 @@
 """The position of the plugin's tasks in the deployment graph of each Fuel release."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Iterable

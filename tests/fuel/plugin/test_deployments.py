@@ -4,8 +4,6 @@ The broker and Keystone are real. The nodes are simulated, except in one long te
 master's certificate. ConfigDB is embedded, or served from the bundled runtime behind keystonemiddleware.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

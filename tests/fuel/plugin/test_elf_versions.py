@@ -1,7 +1,5 @@
 """Reading the libraries and symbol versions that a binary needs."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the form shows, what the browser and Nailgun accept, and that a deployment can use all of that."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The installed command removes the Hiera backend from nodes, using only the files in the package."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

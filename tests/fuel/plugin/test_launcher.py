@@ -1,7 +1,5 @@
 """The launcher runs the bundled Python, needs no environment, and explains its failures."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """``logrotate`` rotates the usage log of a running service without losing a line."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import subprocess

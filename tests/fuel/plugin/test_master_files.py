@@ -1,7 +1,5 @@
 """The plugin's metadata, settings and tasks are valid for Fuel."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

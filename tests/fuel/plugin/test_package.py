@@ -1,7 +1,5 @@
 """The contents of the RPM, and its tasks in an empty root."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The bundled Python and libraries are pinned, and run on CentOS 7."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

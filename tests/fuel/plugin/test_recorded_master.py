@@ -1,7 +1,5 @@
 """The plugin's settings are read from the deployment data of real Nailguns."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Astute kills an attempt after 300 seconds, and its retry continues where that attempt stopped."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """The RPM's scripts, with several versions installed and with untrusted directories."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The installed services, started with the command lines of their units."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

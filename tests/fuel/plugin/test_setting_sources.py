@@ -1,7 +1,5 @@
 """The sources of the plugin's settings on a master, and their precedence."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Real Puppet runs the stage and the environment of its own command line, and waits for no restart."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """The settings file enables and disables the services under a real systemd."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 

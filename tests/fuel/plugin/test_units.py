@@ -1,7 +1,5 @@
 """The systemd units, and the steps that bring them in line with the settings."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The retry policy."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

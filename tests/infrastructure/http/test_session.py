@@ -1,7 +1,5 @@
 """Retries, tokens and headers of API calls, without a network."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

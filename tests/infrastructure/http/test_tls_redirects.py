@@ -3,8 +3,6 @@
 The rule does not apply to loopback addresses, so these tests mock a remote host with ``responses``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

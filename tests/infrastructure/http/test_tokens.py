@@ -1,7 +1,5 @@
 """Tokens and their renewal."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 

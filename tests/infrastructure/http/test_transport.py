@@ -1,7 +1,5 @@
 """The HTTP transport: TLS, connection pooling and proxies."""
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import subprocess

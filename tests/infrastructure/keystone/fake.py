@@ -1,7 +1,5 @@
 """A Keystone with a service catalog, for tests that intercept HTTP requests."""
 
-from __future__ import annotations
-
 import json
 import threading
 

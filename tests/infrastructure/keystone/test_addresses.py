@@ -1,7 +1,5 @@
 """Choosing the URLs for Keystone's version discovery and API versions."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Keystone login and catalog lookup, in situations that are hard to produce with a real server."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

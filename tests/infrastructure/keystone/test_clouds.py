@@ -1,7 +1,5 @@
 """Reading the login from ``OS_*`` variables and ``clouds.yaml``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

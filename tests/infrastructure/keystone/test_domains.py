@@ -1,7 +1,5 @@
 """A login uses the domain ``fuel`` on a Fuel master, unless it names another one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ The responses follow Mitaka: status 300 for the version list, the token in the b
 catalog.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Fixtures for the state database on SQLite and PostgreSQL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An approval allows exactly the unsafe changes of one digest, once."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Opening a database upgrades known revisions and rejects unknown ones."""
 
-from __future__ import annotations
-
 import itertools
 import sqlite3
 import subprocess

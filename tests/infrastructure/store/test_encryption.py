@@ -1,7 +1,5 @@
 """A database is encrypted in place while it is in use, on SQLite and PostgreSQL."""
 
-from __future__ import annotations
-
 import hashlib
 import zlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """After a conversion, the raw files of both databases hold no content and no digest of one."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """If the primary is killed under load and the standby is promoted, no acknowledged write is lost or repeated."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal

@@ -1,7 +1,5 @@
 """Findings are stored with their history, on both databases."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 

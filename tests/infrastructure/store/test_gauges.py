@@ -1,7 +1,5 @@
 """The Prometheus gauges of environments."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """The key file, and encryption with its keys."""
 
-from __future__ import annotations
-
 import stat
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Masters that share a database run one at a time in each environment, and abandoned leases end."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -4,8 +4,6 @@ Alembic's own comparison overlooks defaults, checks and the conditions of indexe
 directly, and the database describes both results.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

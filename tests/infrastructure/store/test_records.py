@@ -1,7 +1,5 @@
 """Records of documents are stored exactly."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The mark of a removed node hides it from the counts, and deletes nothing."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The run journal, and queries on past runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The sync state of each document of each node, derived from the run history."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from configdb_sync.infrastructure.store.runs import Problem, StoredRun

@@ -1,7 +1,5 @@
 """The storage of the tracked keys."""
 
-from __future__ import annotations
-
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.tracked_nodes import (
     DeploymentCounts,

@@ -1,7 +1,5 @@
 """Running services. Both use the same web server, so one is tested with TLS and the other without."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Hostile loads on a service, for the tests and the benchmark."""
 
-from __future__ import annotations
-
 import contextlib
 import resource
 import socket

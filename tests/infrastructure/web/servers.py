@@ -1,7 +1,5 @@
 """Runs either service in a subprocess and talks to it with raw bytes."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """A request that could mean two things gets a 400, on every route of both services."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing

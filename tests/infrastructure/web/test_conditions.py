@@ -1,7 +1,5 @@
 """Strict parsing and evaluation of If-Match and If-None-Match (RFC 9110)."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

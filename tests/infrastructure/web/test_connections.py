@@ -1,7 +1,5 @@
 """HTTP connection features: keep-alive, pipelining and 100 Continue."""
 
-from __future__ import annotations
-
 from tests.infrastructure.web.servers import Server, parse_responses
 
 

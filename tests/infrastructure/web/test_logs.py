@@ -1,7 +1,5 @@
 """Unauthenticated requests cannot fill a log."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sqlite3

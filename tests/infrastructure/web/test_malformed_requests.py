@@ -1,7 +1,5 @@
 """Malformed HTTP gets a 4xx or a closed connection, and nothing reaches the log."""
 
-from __future__ import annotations
-
 import os
 import socket
 from dataclasses import replace

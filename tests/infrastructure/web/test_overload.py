@@ -1,7 +1,5 @@
 """A flood of requests or a hanging Keystone does not lock out other clients."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """A tool sends its Keystone user name and password instead of a token."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import dataclass, field
 from typing import Any

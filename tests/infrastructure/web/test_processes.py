@@ -1,7 +1,5 @@
 """The processes of a service: a dead worker is replaced, and all end together without losing a request."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket
@@ -30,7 +28,7 @@ _OPEN_TERMINAL = f"{_LEAVE_TERMINAL}; os.open(os.ttyname(os.openpty()[1]), os.O_
 def is_running(pid: int) -> bool:
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

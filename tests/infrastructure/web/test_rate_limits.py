@@ -1,7 +1,5 @@
 """Rate limiting with token buckets."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

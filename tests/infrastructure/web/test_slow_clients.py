@@ -1,7 +1,5 @@
 """Slow, idle and half-finished clients neither block the services nor keep their connections."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import select

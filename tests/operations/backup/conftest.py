@@ -1,7 +1,5 @@
 """An installation with something in every part of its state, and a backup and a dump of it."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path

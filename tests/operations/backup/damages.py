@@ -1,7 +1,5 @@
 """Ways in which the files of a state can be damaged."""
 
-from __future__ import annotations
-
 import functools
 import sqlite3
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The installation on which the recovery commands are tried."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import dataclass
 from pathlib import Path

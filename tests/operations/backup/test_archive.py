@@ -1,7 +1,5 @@
 """The backup file format. Only known, verified files are ever extracted."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

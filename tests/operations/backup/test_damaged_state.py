@@ -1,7 +1,5 @@
 """Each recovery command on each kind of damage. It has its usual result, or fails and names the fix."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable, Iterator

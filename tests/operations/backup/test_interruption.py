@@ -1,7 +1,5 @@
 """A killed restore, backup or dump can be repeated, and leaves no plaintext that nobody knows about."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable

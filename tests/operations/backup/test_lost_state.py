@@ -1,7 +1,5 @@
 """After the state is lost, nothing that only reads stands in the way of the restore, but data does."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

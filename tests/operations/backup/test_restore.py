@@ -1,7 +1,5 @@
 """Backing up a busy installation, restoring it, and moving to a new master."""
 
-from __future__ import annotations
-
 import gzip
 from pathlib import Path
 

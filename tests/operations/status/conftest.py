@@ -1,7 +1,5 @@
 """A running tenant service with a synced environment that contains hostile names and values."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass

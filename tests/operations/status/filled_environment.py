@@ -1,7 +1,5 @@
 """Fills a database with the records of an environment of any size, without running a sync."""
 
-from __future__ import annotations
-
 import uuid
 from contextlib import closing
 from pathlib import Path

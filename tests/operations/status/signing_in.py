@@ -1,7 +1,5 @@
 """Sign in to the status page, with its form or with a prepared session."""
 
-from __future__ import annotations
-
 from urllib.parse import urlencode
 
 from configdb_sync.infrastructure.keystone.clouds import Cloud

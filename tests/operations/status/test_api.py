@@ -1,7 +1,5 @@
 """The status API over real sockets: its responses and who may see them."""
 
-from __future__ import annotations
-
 import getpass
 import json
 from typing import Any

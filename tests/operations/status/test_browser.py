@@ -1,7 +1,5 @@
 """The pages in a real browser: script injection, accessibility, keyboard use, and working without JavaScript."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What each kind of finding means for the status."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from pathlib import Path

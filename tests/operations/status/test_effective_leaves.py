@@ -1,7 +1,5 @@
 """The leaves of values, overrides and effective data agree with ConfigDB's merge and with each other."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import hypothesis.strategies as st

@@ -1,7 +1,5 @@
 """A file is shown as current only if nothing about it awaits a sync or a deployment."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Rendering HTML: escaping, the content security policy, formatting and the templates."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

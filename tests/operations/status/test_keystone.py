@@ -1,7 +1,5 @@
 """Signing in to the pages with a real Keystone, whose roles and token revocation apply."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

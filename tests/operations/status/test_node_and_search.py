@@ -1,7 +1,5 @@
 """The page of a node, the search over all nodes, and the navigation."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The URLs of the pages: every link matches its route, and sign-in redirects only to pages."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

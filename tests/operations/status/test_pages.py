@@ -1,7 +1,5 @@
 """The pages over real sockets: signing in and out, who sees what, and escaping."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Session cookies, and whom they identify."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``StatusReader`` on SQLite and PostgreSQL, including its cache."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Routine information is summarized, so that it does not hide a problem."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The alert rules and the dashboard that the project ships."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An environment that was deleted in Fuel is reported until it is forgotten, and is never the default."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

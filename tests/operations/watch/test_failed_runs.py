@@ -1,7 +1,5 @@
 """A failed or mistyped sync changes neither the default source nor what monitoring reports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Findings are grouped and advised by their fields, whatever their texts say."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

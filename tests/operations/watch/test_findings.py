@@ -1,7 +1,5 @@
 """Findings derived from plans, runs and errors."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """All commands agree about a known node that has been removed or does not respond."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from pathlib import Path
 

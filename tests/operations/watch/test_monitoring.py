@@ -1,7 +1,5 @@
 """The shipped alert rules and dashboard are valid for Prometheus and use existing metrics."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

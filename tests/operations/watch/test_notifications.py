@@ -1,7 +1,5 @@
 """Each finding is posted to the Fuel UI once, and marked as read when it is resolved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

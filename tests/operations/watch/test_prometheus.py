@@ -1,7 +1,5 @@
 """Drift shows in the gauges and alerts of a real Prometheus, on the status page, and in the Fuel UI."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

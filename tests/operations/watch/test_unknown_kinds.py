@@ -1,7 +1,5 @@
 """What only a later release knows is skipped and kept, so that going back from that release needs no restore."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """``configdb-sync watch`` finds drift, changes nothing, and does not interfere with runs."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Fuel's two MCollective agents on an in-memory tree, including the input validation from their DDLs."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Connects simulated nodes to a real broker, using one connection for all of them."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import math

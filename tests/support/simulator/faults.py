@@ -1,7 +1,5 @@
 """Faults that can be injected into simulated nodes. Each has been seen in practice or models an attacker."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum

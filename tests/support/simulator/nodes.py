@@ -1,7 +1,5 @@
 """Simulated nodes that turn request messages into replies, without using the network or a clock."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

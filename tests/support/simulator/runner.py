@@ -1,7 +1,5 @@
 """Implements ``script/lab --simulate``, which runs simulated nodes on a bus until it is interrupted."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Mapping, Sequence

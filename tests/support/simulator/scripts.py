@@ -3,8 +3,6 @@
 This is not a shell: any other command fails with "not found". Tests compare its behavior with a real shell's.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import gzip
@@ -176,7 +174,7 @@ def _unpack_uploaded_chunks(
     packed = b"".join(entry.content for entry in entries if isinstance(entry, File))
     try:
         content = gzip.decompress(base64.b64decode(packed))
-    except (ValueError, EOFError, gzip.BadGzipFile, zlib.error):
+    except ValueError, EOFError, gzip.BadGzipFile, zlib.error:
         abort("damaged")
     file = File(content, 0o600, time=tree.tick(), inode=tree.tick())
     if file.sha256 != new_sha256:

@@ -1,7 +1,5 @@
 """A minimal in-memory file system for one node. Many nodes can share the same base entries."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import posixpath

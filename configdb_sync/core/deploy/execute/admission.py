@@ -4,8 +4,6 @@ Only the first step is essential for safety. If a later step fails or never runs
 keep their values. ``core.overrides.hold_editor`` lists the events.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime

@@ -12,8 +12,6 @@ closed        as recorded by the tracker           plans the remaining changes
 ============  ===================================  ===================================
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

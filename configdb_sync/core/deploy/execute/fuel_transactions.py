@@ -4,8 +4,6 @@ Each request is recorded in the rollout journal before it is sent. If the proces
 find the transaction and resume monitoring it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -11,8 +11,6 @@ the other controllers first.
 The same job checks existing nodes on which Fuel deployed a change outside a rollout. See ``verify.unverified_changes``.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass

@@ -11,8 +11,6 @@ In both cases the key is marked as undeployed again. It then appears in the stat
 undeployed key.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence

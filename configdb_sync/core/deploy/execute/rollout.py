@@ -1,7 +1,5 @@
 """The context that all rollout steps share, including the report so far. See ``runner`` for the control flow."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Protocol

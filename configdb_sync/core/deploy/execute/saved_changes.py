@@ -8,8 +8,6 @@ unavoidable. Second, Nailgun records in the transaction history that the tasks h
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

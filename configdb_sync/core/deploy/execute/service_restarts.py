@@ -5,8 +5,6 @@ running with outdated options. This module ensures that every affected daemon is
 its configuration file. ``verify.health`` then checks that the daemon works.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -9,8 +9,6 @@ A batch is closed only after the deployment tracker has recorded which keys were
 earlier, the next rollout repeats the steps.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Monitor and check a batch that is deployed by Fuel tasks."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection
 from dataclasses import replace

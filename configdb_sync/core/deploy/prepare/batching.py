@@ -1,7 +1,5 @@
 """Decide which nodes to deploy, and divide them into batches. This module performs no I/O."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence

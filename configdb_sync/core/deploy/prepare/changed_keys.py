@@ -3,8 +3,6 @@
 A *rendering* is the result of applying the rules to a node's data. This module does not store anything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

@@ -7,8 +7,6 @@ options. Each function here returns a reason why a direct write is not safe, or 
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from configdb_sync.basics.common.masking import Masker

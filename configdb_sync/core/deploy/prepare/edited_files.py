@@ -4,8 +4,6 @@ A rollout syncs its nodes, and a sync accepts manual edits. This module previews
 list the edits. It does not use the stored findings, because they are only as recent as the last watch cycle.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager

@@ -13,10 +13,7 @@ neutron-l3-agent        is stopped                         reads the value at it
 ======================  =================================  =================================
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
-from typing import TypeAlias
 
 from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.core.overrides.service_options import ServiceOption
@@ -25,7 +22,7 @@ from configdb_sync.fuel.nodes.option_facts import OptionFacts
 from configdb_sync.fuel.nodes.service_files import Daemon, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 
-NodeFacts: TypeAlias = Mapping[ServiceOption, OptionFacts]
+type NodeFacts = Mapping[ServiceOption, OptionFacts]
 """The inspection result for each changed service option on one node."""
 
 

@@ -6,8 +6,6 @@ value inside a nested mapping, such as ``rabbit.user``.
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 

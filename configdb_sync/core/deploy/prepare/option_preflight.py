@@ -3,8 +3,6 @@
 This module queries the nodes, and ``preflight_results`` evaluates their responses.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

@@ -3,12 +3,10 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import group_by_line, sanitize_line
@@ -35,7 +33,7 @@ _UNWRITABLE = re.compile(r"[\t\n\v\f\r]")
 """Characters that Puppet cannot write in an option value. A tab fails the task, and a line break is not escaped."""
 
 
-FileReplies: TypeAlias = Mapping[str, Mapping[str, ServiceFile] | NodeError]
+type FileReplies = Mapping[str, Mapping[str, ServiceFile] | NodeError]
 """The services' files by node ID and resource type."""
 
 

@@ -3,8 +3,6 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace

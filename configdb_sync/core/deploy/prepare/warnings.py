@@ -1,7 +1,5 @@
 """Build the warnings that the operator sees before confirming a plan. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 

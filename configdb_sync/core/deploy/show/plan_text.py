@@ -1,7 +1,5 @@
 """Format a rollout plan as text: changed values, batches, expected interruptions and notes."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Format rollout progress and the final report as text. See ``plan_text`` for the plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -13,8 +13,6 @@ expired or is unknown   No undo. The operator is referred to the history.
 ======================  ================================================================================
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from datetime import datetime

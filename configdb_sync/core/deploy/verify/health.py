@@ -9,8 +9,6 @@ In all of these checks, an item is *healthy* only if it is stable as defined in 
 nodes repeatedly, and stops waiting as soon as the result is clear.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Run the operator's ``--check`` command (the *probe*) on the master after each batch."""
 
-from __future__ import annotations
-
 import math
 import os
 import signal

@@ -11,8 +11,6 @@ Before a batch, a node whose daemons have all run for ``PROVEN_AGE_SECONDS`` is 
 samples count.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection

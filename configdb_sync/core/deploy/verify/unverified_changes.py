@@ -10,8 +10,6 @@ because no rollout has checked it. It is monitored in three steps:
    later.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass

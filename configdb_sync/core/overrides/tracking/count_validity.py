@@ -9,8 +9,6 @@ The counts are stored with the ConfigDB revision for which they are correct. Thi
 recomputed the next time that they are needed.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime

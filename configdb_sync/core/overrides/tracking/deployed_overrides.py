@@ -6,8 +6,6 @@ stores the overrides with their digests, as *versions*. A version is deleted whe
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -73,7 +71,7 @@ def decode_versions(bodies: Mapping[int, bytes]) -> dict[int, OverrideVersion]:
     for number, body in bodies.items():
         try:
             versions[number] = msgspec.convert(decompress_json(body), OverrideVersion)
-        except (ValueError, msgspec.ValidationError):
+        except ValueError, msgspec.ValidationError:
             _LOG.info("the stored overrides in row %d are damaged", number)
     return versions
 

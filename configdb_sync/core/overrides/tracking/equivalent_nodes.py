@@ -10,8 +10,6 @@ reuses its result for the whole group. That result is computed in the usual way 
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from configdb_sync.basics.common.interning import intern_value

@@ -1,11 +1,9 @@
 """Read Nailgun's history to find the tasks and complete deployments that have run on each node."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.core.overrides.tracking import transitions
@@ -21,7 +19,7 @@ from configdb_sync.infrastructure.store.database import Database
 if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
 
-FindBatchTransaction: TypeAlias = Callable[[], tuple[int, Collection[str]] | None]
+type FindBatchTransaction = Callable[[], tuple[int, Collection[str]] | None]
 """A function that describes the unfinished batch that ``deploy`` has submitted to Fuel, or returns None.
 
 It returns the ID of the last transaction before the batch was submitted, and the batch's node IDs.

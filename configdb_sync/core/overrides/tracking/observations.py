@@ -4,8 +4,6 @@ A sync passes these *observations* to the deployment tracker. They cover both cu
 only digests, never values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import NamedTuple, Protocol
 

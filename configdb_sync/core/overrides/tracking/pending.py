@@ -6,8 +6,6 @@ last known file contents. A sync or the ``watch`` command computes these digests
 This module performs no I/O and does not read the clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """List and count the states of keys and overrides. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass

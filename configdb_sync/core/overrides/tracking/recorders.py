@@ -4,8 +4,6 @@ A tracking error never makes the sync or the change fail. Instead, the stored nu
 keys are treated as outdated, and are recomputed when they are next needed. See ``count_validity``.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Collection, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Count the pending, synced and deployed keys, and recompute the stored counts if they are outdated."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from datetime import datetime

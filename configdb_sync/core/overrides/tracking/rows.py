@@ -5,8 +5,6 @@ A row also contains the number of keys in each state.
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -54,7 +52,7 @@ def decode_node(bodies: Mapping[str, bytes], node_id: str, *, with_inputs: bool 
         texts = msgspec.json.decode(bodies[node_id], type=dict[str, msgspec.Raw])
         names = (name for name in _FIELD_TYPES if name in texts and (with_inputs or name != "inputs"))
         return TrackedNode(**{name: _decode_field(name, bytes(texts[name])) for name in names})
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         _LOG.info("the tracked keys of node %s are damaged", node_id)
         return None
 

@@ -5,12 +5,9 @@ finishes on the master as the result of the stage, even if that run is unrelated
 stage that never started or was killed. To prove that it ran, each stage stores the deployment ID in the sync history.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
@@ -18,9 +15,7 @@ from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import DIED, INTERRUPTED, RunStore
-
-if TYPE_CHECKING:
-    from configdb_sync.fuel.nailgun.client import NailgunClient
+lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
 _MAX_EXAMINED_DEPLOYMENTS = 3
 """The number of recent deployments to search for one that included the stages.

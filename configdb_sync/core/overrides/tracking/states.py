@@ -4,14 +4,12 @@ A *direct batch* is a rollout batch that writes service options to the configura
 option's *original lines* are its lines in the configuration file before it was first overridden.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import NamedTuple, Protocol
 
 import msgspec
 from msgspec.structs import replace
@@ -156,10 +154,10 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         return not self.is_removed or self.since is not None
 
 
-NodeKeys: TypeAlias = tuple[KeyDeployment, ...]
+type NodeKeys = tuple[KeyDeployment, ...]
 """The tracked keys of one node."""
 
-Deployments: TypeAlias = Mapping[str, NodeKeys]
+type Deployments = Mapping[str, NodeKeys]
 """The tracked keys by node ID."""
 
 
@@ -248,7 +246,7 @@ class KeyState(NamedTuple):
     is_removed: bool = False
 
 
-KeySources: TypeAlias = frozenset[tuple[KeyPath, str]]
+type KeySources = frozenset[tuple[KeyPath, str]]
 """Pairs of a key and a data source."""
 
 

@@ -1,7 +1,5 @@
 """The effects of individual Fuel tasks on already deployed keys and service options."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from configdb_sync.core.overrides.service_options import ServiceOption

@@ -1,12 +1,9 @@
 """Record and query the deployment state of an environment's overridden keys."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import replace
 
@@ -39,12 +36,9 @@ from configdb_sync.core.overrides.tracking.states import (
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore, TrackedRow
+lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
-if TYPE_CHECKING:
-    from configdb_sync.fuel.nailgun.client import NailgunClient
-
-
-BatchKeys: TypeAlias = Mapping[str, Collection[KeyChange]]
+type BatchKeys = Mapping[str, Collection[KeyChange]]
 """The changed keys in a ``deploy`` batch, by node ID."""
 
 

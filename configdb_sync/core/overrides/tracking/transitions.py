@@ -12,10 +12,7 @@ The package docstring contains the state diagram. Each kind of event has a funct
 A key leaves the deployed state only through ``reset_key``. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from types import MappingProxyType
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -64,7 +61,7 @@ class NodeHistory(NamedTuple):
     completed_id: int = 0
     running_id: int = 0
     batch_id: int = 0
-    task_ids: Mapping[str, int] = MappingProxyType({})
+    task_ids: Mapping[str, int] = frozendict()
 
 
 def depends_on_tasks(entry: KeyDeployment) -> bool:

@@ -1,7 +1,5 @@
 """Determine the base values (the values without overrides) of each of a node's documents."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

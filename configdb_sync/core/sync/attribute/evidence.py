@@ -3,8 +3,6 @@
 Base files, such as ``astute.yaml``, come from Fuel. Tasks generate other files, such as ``globals.yaml``, from them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, partial
 

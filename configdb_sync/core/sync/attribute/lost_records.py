@@ -12,8 +12,6 @@ follows:
 - Any other value is a base value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

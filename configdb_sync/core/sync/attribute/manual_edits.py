@@ -12,8 +12,6 @@ Both kinds of change are uploaded by default. An edit is also reported, and the 
 record so that ``node restore`` can restore them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 

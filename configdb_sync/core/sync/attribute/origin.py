@@ -20,8 +20,6 @@ See ``find_origin`` for the decision table, ``manual_edits`` for keys that are n
 ``docs/design/sync.md`` for the design.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum

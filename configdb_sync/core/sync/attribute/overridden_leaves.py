@@ -8,10 +8,8 @@ Until a write is confirmed, the record also keeps the previously written block, 
 version. Blocks without overrides are not recorded, because their base values can be read from the file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import (
@@ -25,7 +23,7 @@ from configdb_sync.basics.common.jsonvalues import (
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.infrastructure.store.records import OverriddenKey
 
-LeafPath: TypeAlias = tuple[str, ...]
+type LeafPath = tuple[str, ...]
 """The path to a nested value, such as ``("rabbit", "user")``."""
 
 

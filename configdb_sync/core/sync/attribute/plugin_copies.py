@@ -21,8 +21,6 @@ written without the override is often known, so ``correct_globals`` makes that t
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

@@ -8,8 +8,6 @@ original password is erased from the record. The tenant's password then remains 
 the file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from functools import partial

@@ -5,8 +5,6 @@ mistaken for base values. The sync records of files with overrides are therefore
 values of the overridden keys. Levels above the node, and other environments, are never modified.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Work out the upload and the file change for one document, and add them to the node's plan."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Pure functions that decide how to sync one document of one node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Determine whether a file that failed to sync affects any overrides, and therefore the deployment."""
 
-from __future__ import annotations
-
 import re
 
 from configdb_sync.basics.hiera.marker import read_marker

@@ -1,7 +1,5 @@
 """Warn about overrides that have expired, have no effect, cause stale values or match no node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from configdb_sync.basics.common.names import LevelPath, format_level_path

@@ -1,7 +1,5 @@
 """Add notes about a document to the sync plan, and report values that require the operator's decision."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from configdb_sync.basics.common.jsonvalues import Json

@@ -1,7 +1,5 @@
 """Apply the override rules to a node's base values, and track values that are stale because of overrides."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import product

@@ -3,8 +3,6 @@
 A sync never writes such a file, so its overrides would remain after their rules are changed or removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal

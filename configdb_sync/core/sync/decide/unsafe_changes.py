@@ -4,8 +4,6 @@ A response can be successful but empty, and a file can be truncated. Without thi
 side.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

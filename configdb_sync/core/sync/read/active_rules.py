@@ -1,7 +1,5 @@
 """Load and refresh the override rules that a sync applies."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Collection
 from dataclasses import replace

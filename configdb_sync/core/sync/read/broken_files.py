@@ -4,8 +4,6 @@ A broken file is replaced in memory with the version from the last sync. The usu
 and apply the current overrides. Finally, the write step backs up the broken file on the node and overwrites it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

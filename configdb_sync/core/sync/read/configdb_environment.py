@@ -5,8 +5,6 @@ owner of the environment's new data sources. These data sources are grouped in a
 component*.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial

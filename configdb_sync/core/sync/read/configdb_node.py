@@ -1,7 +1,5 @@
 """Read one node's documents from ConfigDB with as few requests as possible."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cached_property
 from typing import Literal

@@ -1,7 +1,5 @@
 """The inputs of a sync, and the state that it shares between all nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol

@@ -8,8 +8,6 @@ also tend to edit files right after a failed deployment. Two kinds of evidence d
   accurate clocks.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import defaultdict

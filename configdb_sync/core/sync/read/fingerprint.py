@@ -5,8 +5,6 @@ node's files and sync records, the ETags at its level and above, the settings, a
 the node as long as this digest is unchanged. See ``docs/design/sync.md``.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
@@ -76,7 +74,7 @@ def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
     """Deserialize a fingerprint. Return None if the data is damaged or is in another release's format."""
     try:
         return msgspec.convert(decompress_json(body), NodeFingerprint)
-    except (msgspec.ValidationError, DamagedValueError):
+    except msgspec.ValidationError, DamagedValueError:
         return None
 
 

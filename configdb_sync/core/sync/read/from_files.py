@@ -1,7 +1,5 @@
 """The default document source, which parses the nodes' Hiera files."""
 
-from __future__ import annotations
-
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.core.sync.read.context import RunContext
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot

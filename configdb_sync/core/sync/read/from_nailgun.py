@@ -7,8 +7,6 @@ node, which must be split again. If the files have been synced before, each key 
 Otherwise, keys that are equal on all nodes are assigned to ``cluster``, and the remaining keys to ``node``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace

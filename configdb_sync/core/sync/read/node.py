@@ -1,11 +1,8 @@
 """Prepare a node for syncing: verify its identity, and find its data sources, sync records and ConfigDB level."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
@@ -27,8 +24,6 @@ from configdb_sync.core.sync.read.node_identity import IdentityGuard, NodeIdenti
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import YAML_SUFFIX, NodeFile, NodeSnapshot
 from configdb_sync.infrastructure.store.records import NewerRecord, Record
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -128,7 +123,7 @@ class OpenNode:
         """Return a file's document, or None if it is missing. Raises ``DocumentError``."""
         return self.base_documents.get(path) or _parse_file(self.context, self.snapshot, path)
 
-    def run_for_each_source(self, paths: Mapping[str, str], step: Callable[[str], T | None]) -> dict[str, T]:
+    def run_for_each_source[T](self, paths: Mapping[str, str], step: Callable[[str], T | None]) -> dict[str, T]:
         """Call ``step`` for each data source in ``paths``, and return the results that are not None.
 
         If a data source fails, the error is added to the plan, and processing continues with the next data source.

@@ -1,7 +1,5 @@
 """Record a node's Hiera hierarchy, so that lookups can warn about files missing from ConfigDB."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ A sync must never write an override that changes a node's identity, such as its 
 the node, so the override could never be removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 

@@ -3,8 +3,6 @@
 For each file, the log explains who a change was attributed to, and why the file is or is not uploaded and written.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Choose the format of a plan or report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

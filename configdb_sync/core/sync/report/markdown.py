@@ -4,8 +4,6 @@ All untrusted text is placed in code spans, which CommonMark and GitHub display 
 value or file name cannot inject HTML, a link, a mention or a heading.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The sync report, and the rules that derive an exit code from it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime

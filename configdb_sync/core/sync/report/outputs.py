@@ -1,7 +1,5 @@
 """The JSON form of plans and reports. Unlike the text form, it includes every node and change."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 from typing import Any, Self

@@ -1,7 +1,5 @@
 """Format a plan's changes, notes and warnings. The text and Markdown renderers share these functions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Collect the node reports during a sync, and define the interface for progress listeners."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Summarize a plan by grouping the changes that several nodes have in common."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 

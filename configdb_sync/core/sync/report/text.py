@@ -1,7 +1,5 @@
 """Render plans and reports as plain text, without secrets."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 

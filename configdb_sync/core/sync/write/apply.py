@@ -6,8 +6,6 @@ This step also saves the sync records, the rendered rules and the Hiera hierarch
 tracking and for skipping unchanged nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace

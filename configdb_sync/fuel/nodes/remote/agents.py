@@ -1,7 +1,5 @@
 """Wrappers for the two MCollective agents that every Fuel node has."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import re

@@ -5,8 +5,6 @@ of ``scripts/read.sh``. ``ChunkedDownload`` reassembles larger files from the ou
 names are arbitrary bytes, so records are terminated by NUL.
 """
 
-from __future__ import annotations
-
 import binascii
 import errno
 import hashlib

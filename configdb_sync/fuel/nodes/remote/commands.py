@@ -5,8 +5,6 @@ Every command runs under ``timeout``, because the MCollective agent does not kil
 never contain file content, because they are visible in ``ps`` and in the node's log.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import gzip

@@ -4,23 +4,19 @@ The programs use the oslo.config library and the services that are installed on 
 line and are never written to the node's disk. This module does not communicate with nodes itself.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import gzip
 import json
 from collections.abc import Iterable
 from importlib.resources import files
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
-
-T = TypeVar("T")
 
 UPLOAD_FILE = "upload.json"
 """The name of the file that passes option values to a program, so that they do not appear in the process list."""
@@ -46,7 +42,7 @@ for name, source in {modules!r}:
 _CALL_ACTION = 'sys.modules["entry_point"].call(getattr(module, sys.argv[1]))'
 
 
-class _Reply(msgspec.Struct, Generic[T]):
+class _Reply[T](msgspec.Struct):
     result: T | None = None
     error: str | None = None
 
@@ -114,7 +110,7 @@ def parse_reply(line: str, result_type: Any) -> Any:
     """
     try:
         reply = msgspec.json.decode(line, type=_Reply[result_type])
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         raise ValueError("unexpected line") from None
     if reply.error is not None:
         return NodeError(sanitize_line(reply.error))

@@ -4,8 +4,6 @@ A typical node is read with one command. Additional commands are needed if a dir
 fit in one reply, or a file changes during the read.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass, field

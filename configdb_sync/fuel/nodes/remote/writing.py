@@ -8,8 +8,6 @@ If a write is killed, the leftover temporary directory is removed by a later wri
 directory was removed fails, and leaves no files behind.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import posixpath

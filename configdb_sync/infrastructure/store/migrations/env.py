@@ -1,7 +1,5 @@
 """The Alembic environment for all databases. Migrations run in the transaction that ``bootstrap`` opens."""
 
-from __future__ import annotations
-
 from alembic import context
 from sqlalchemy import MetaData
 

@@ -4,8 +4,6 @@ Each page embeds the stylesheet and the script. The content security policy list
 script has no effect.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

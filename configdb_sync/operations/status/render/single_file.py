@@ -1,7 +1,5 @@
 """The status page as a standalone HTML file with environments, nodes, overrides, runs and documents."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -142,7 +140,7 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
     resource = owner.resource
     try:
         layers = get_layers(reader, resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
-    except (NotFoundError, ResourceNotFoundError, UnknownNodeError):
+    except NotFoundError, ResourceNotFoundError, UnknownNodeError:
         return None  # The node failed before its first upload.
     client = reader.require_document_reader().get_client()
     has_versions = client.keeps_versions and any(leaf.override_level for leaf in layers.leaves)

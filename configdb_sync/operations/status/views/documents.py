@@ -1,7 +1,5 @@
 """A data source's keys at one level, and the versions of its documents."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 

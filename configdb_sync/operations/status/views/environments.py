@@ -1,7 +1,5 @@
 """The list of environments, each with its status, owners and last run."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """An environment's open and recently resolved findings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """The table that shows the status of each data source on each node."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """List the recent changes to a node's documents and to the rules that apply to the node."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterable, Iterator

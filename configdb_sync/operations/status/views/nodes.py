@@ -1,7 +1,5 @@
 """One node with its files, overrides, findings and recent changes, and the lookup of a key on a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 from itertools import islice

@@ -1,7 +1,5 @@
 """An environment's overrides, their unfinished removals and their history."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterable, Mapping, Sequence

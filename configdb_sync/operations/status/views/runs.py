@@ -1,7 +1,5 @@
 """An environment's runs, and the result of one run on each node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """The search for an environment's nodes and keys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from configdb_sync.basics.common.hints import add_environment

@@ -1,7 +1,5 @@
 """Create the tables for components, definitions, environments, documents, versions and blocks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import sqlalchemy as sa

@@ -3,8 +3,6 @@
 Times are seconds since the epoch, except in the tenant tables, which use microseconds.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sqlalchemy as sa

@@ -4,8 +4,6 @@ The fields have defaults, so no rows need to change. The new revision prevents r
 That release would drop the new fields, and would mistake a batch without Fuel tasks for a Fuel transaction.
 """
 
-from __future__ import annotations
-
 revision = "v0002"
 down_revision = "v0001"
 

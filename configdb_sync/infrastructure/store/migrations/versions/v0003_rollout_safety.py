@@ -5,8 +5,6 @@ they are not converted. The new revision prevents 0.1.1 from opening the databas
 new data or fail to read it.
 """
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from alembic import op
 

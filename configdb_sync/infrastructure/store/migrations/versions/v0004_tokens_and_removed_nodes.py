@@ -4,8 +4,6 @@ The new revision also prevents earlier releases from opening the database, becau
 token.
 """
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from alembic import op
 

@@ -4,8 +4,6 @@ Existing rows can still be loaded. The new revision prevents earlier releases fr
 treat a sync record with ``has_kept_changes`` as damaged, and would drop a node's list of unverified changes.
 """
 
-from __future__ import annotations
-
 revision = "v0005"
 down_revision = "v0004"
 

@@ -1,7 +1,5 @@
 """Add the columns that the status depends on. The stored JSON of key states also gains their data sources."""
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from alembic import op
 

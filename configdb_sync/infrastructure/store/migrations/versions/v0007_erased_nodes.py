@@ -1,7 +1,5 @@
 """Add the flag for nodes whose Hiera files Fuel has erased."""
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from alembic import op
 

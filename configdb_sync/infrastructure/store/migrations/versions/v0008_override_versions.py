@@ -1,7 +1,5 @@
 """Add the ``override_versions`` table."""
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from alembic import op
 

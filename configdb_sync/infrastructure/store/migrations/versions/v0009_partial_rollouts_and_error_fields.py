@@ -6,8 +6,6 @@ rollout, so it must not count as a deployment.
 Releases up to 0.1.5 read a stored message to choose its advice, and to decide which tenant may see it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable
