@@ -3,7 +3,6 @@
 import itertools
 import os
 import statistics
-import sysconfig
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing
@@ -35,7 +34,6 @@ _timestamps = itertools.count(1)
 def measure(full: bool) -> Iterator[Measurement]:
     """Run every scenario on SQLite and on PostgreSQL."""
     require(postgresql.get_skip_reason())
-    os.environ["CONFIGDB_SYNC_PACKAGES"] = sysconfig.get_path("purelib")
     with tempfile.TemporaryDirectory() as temporary_dir, postgresql.run_cluster(durable=True) as cluster:
         directory = Path(temporary_dir)
         (directory / "keystone").mkdir()

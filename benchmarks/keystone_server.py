@@ -1,17 +1,12 @@
-"""Serve Keystone with two gunicorn workers, like the tenant service. Keystone's Python runs this with a port.
+"""Serve Keystone with two gunicorn workers, like the tenant service. Keystone's Python runs this with a port."""
 
-``CONFIGDB_SYNC_PACKAGES`` names the site-packages directory that provides gunicorn.
-"""
-
-import os
 import sys
 from typing import Any
 
+from gunicorn.app.base import BaseApplication
+
 PORT = int(sys.argv[1])
 sys.argv = ["keystone"]  # Keystone parses the command line on import
-sys.path.append(os.environ["CONFIGDB_SYNC_PACKAGES"])
-
-from gunicorn.app.base import BaseApplication  # noqa: E402
 
 
 class KeystoneServer(BaseApplication):  # type: ignore[misc]  # gunicorn has no types

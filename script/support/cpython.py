@@ -22,12 +22,15 @@ LOCK_FILE = Path(__file__).with_name("cpython.json")
 # for OpenSSL's configuration, modules and certificates. On the master, it must be writable only by root.
 PREFIX = "/usr"
 STRIP = "bin/x86_64-conda-linux-gnu-strip"
+# Every CentOS 7 has this library, and it is under the GPL.
+SYSTEM_LIBRARIES = {"libgcc_s.so.1"}
 UNUSED_MODULES = shutil.ignore_patterns(
     *("__pycache__", "*.orig", "site-packages", "config-3*", "ensurepip", "pydoc_data"),
     *("test", "tests", "_test*", "_ctypes_test.*", "xx*", "_xx*"),
-    *("idlelib", "tkinter", "_tkinter.*", "turtle.py", "turtledemo", "curses", "_curses*"),
+    *("idlelib", "tkinter", "_tkinter.*", "turtle.py", "turtledemo", "curses", "_curses*", "readline.*.so"),
+    *("zstd", "_zstd.*", "sampling", "_remote_debugging.*"),
     # These link to libraries under copyleft licences.
-    *("readline.*.so", "_dbm.*", "_gdbm.*"),
+    *("_dbm.*", "_gdbm.*"),
 )
 
 
@@ -58,7 +61,7 @@ def build(runtime_dir: Path, cache: Path) -> list[dict[str, Any]]:
     shutil.copy2(conda_dir / "bin" / python_name, runtime_dir / "bin")
     binaries = [runtime_dir / "bin" / python_name, *runtime_dir.rglob("*.so")]
     for binary in binaries:  # grows as libraries are added
-        for name in elf_versions.read_libraries(binary.read_bytes()):
+        for name in sorted(set(elf_versions.read_libraries(binary.read_bytes())) - SYSTEM_LIBRARIES):
             if (conda_dir / "lib" / name).exists() and not (runtime_dir / "lib" / name).exists():
                 shutil.copy2(conda_dir / "lib" / name, runtime_dir / "lib")
                 binaries.append(runtime_dir / "lib" / name)
@@ -86,6 +89,9 @@ def main(cache: str, directory: str) -> None:
         conda_packages.install(LOCK_FILE, Path(directory), Path(cache), prefix=PREFIX)
     except conda_packages.CondaError as error:
         sys.exit(str(error))
+    # With this prefix, readline cannot find its terminal database, and would print a warning on every import.
+    for path in Path(directory).glob("lib/python*/lib-dynload/readline.*"):
+        path.unlink()
 
 
 if __name__ == "__main__":

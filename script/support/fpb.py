@@ -6,6 +6,7 @@ Usage: ``fpb.py --check|--build DIR [--debug]``. The builder is downloaded once 
 import builtins
 import logging
 import os
+import re
 import sys
 import tarfile
 from collections.abc import Callable, Iterable
@@ -40,6 +41,8 @@ def patch_builtins() -> None:
 
     vars(builtins)["unicode"] = unicode
     vars(yaml)["load"] = load_safely
+    # The builder imports only `error` from this module, which Python no longer has.
+    sys.modules["sre_constants"] = re
 
 
 def patch_filter() -> None:

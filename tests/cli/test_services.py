@@ -270,7 +270,7 @@ def test_service_is_not_started_without_its_data(machine: FakeMachine, setting: 
 def test_user_who_cannot_read_the_settings_is_told_to_be_root(monkeypatch: pytest.MonkeyPatch) -> None:
     # No mode keeps root out, and the tests may run as root.
     monkeypatch.setattr(
-        "configdb_sync.basics.settings.loader.DEFAULT_FILE", Mock(exists=Mock(side_effect=PermissionError))
+        "configdb_sync.basics.settings.loader.DEFAULT_FILE", Mock(stat=Mock(side_effect=PermissionError))
     )
     assert "run as root" in run_admin("status-page", code=ExitCode.USAGE)
 

@@ -4,6 +4,8 @@ That environment's Python runs this module as the server: ``keystone.py PORT [CE
 database is cached, so the server starts in seconds.
 """
 
+from __future__ import annotations
+
 import base64
 import contextlib
 import fcntl
@@ -280,7 +282,7 @@ def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log_path: Path)
         try:
             with urllib.request.urlopen(url, timeout=2, context=_create_unverified_context()):
                 return
-        except urllib.error.URLError, OSError:
+        except (urllib.error.URLError, OSError):
             time.sleep(0.1)
     raise RuntimeError(f"Keystone did not start: {log_path.read_text()[-2000:]}")
 

@@ -13,10 +13,9 @@ from tests.peers.selection import check_declared
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache"
 LOCK_DIRECTORY = Path(__file__).with_name("requirements")
-"""Has the requirements of each package from PyPI in ``NAME.in``, from which ``script/lock`` writes ``NAME.txt``.
-
-A peer that cannot run on our Python also has ``NAME.json``, which pins another Python from conda-forge.
-"""
+"""Has the requirements of each package from PyPI in ``NAME.in``, from which ``script/lock`` writes ``NAME.txt``."""
+OLD_PYTHON_PEERS = ("keystone", "tuning-box")
+"""The peers whose libraries fail to import on our Python. They run on the Python that ``old-python.json`` pins."""
 TIMEOUT_SECONDS = 600.0
 
 
@@ -46,10 +45,10 @@ def ensure_virtualenv(name: str) -> Path:
 
 
 def _ensure_base_python(name: str) -> Path:
-    python_lock = LOCK_DIRECTORY / f"{name}.json"
-    if not python_lock.exists():
+    if name not in OLD_PYTHON_PEERS:
         return Path(sys.executable).resolve()
-    return (conda_packages.install(python_lock, CACHE / f"{name}-python", CACHE) / "bin/python3").resolve()
+    prefix = conda_packages.install(LOCK_DIRECTORY / "old-python.json", CACHE / "old-python", CACHE)
+    return (prefix / "bin/python3").resolve()
 
 
 def run(command: Sequence[str | Path]) -> None:

@@ -20,7 +20,7 @@ TRACKER = "core.overrides.tracking.recorders.SyncTracker"
 OBSERVE_KEYS = "core.sync.write.apply.observe_keys"
 OPTIONAL_FUNCTIONS = {
     Step.TRACKING: [OBSERVE_KEYS, f"{TRACKER}.load_digests", f"{TRACKER}.record"],
-    Step.ROLLOUTS: ["api.wiring.rollout_history.forget_reinstalled_nodes"],
+    Step.ROLLOUTS: ["api.wiring.runs.forget_reinstalled_nodes"],
     Step.COUNTS: [
         "core.overrides.tracking.equivalent_nodes._digest_node",
         "core.sync.write.apply.list_pending_keys",
@@ -60,7 +60,7 @@ OPTIONAL_FUNCTIONS = {
         "api.wiring.runs.check_stages",
         "core.sync.node_steps.find_undeclared_overrides",
     ],
-    Step.NOTIFICATIONS: ["api.wiring.stage_notifications.announce_unverified_changes"],
+    Step.NOTIFICATIONS: ["api.wiring.runs.announce_unverified_changes"],
     Step.LINK: ["api.wiring.runs.update_link"],
 }
 

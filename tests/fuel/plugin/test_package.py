@@ -106,7 +106,7 @@ def test_bill_of_materials_lists_every_component_with_version_and_license(master
 
 
 def test_bill_of_materials_lists_exactly_the_shipped_conda_packages(master: Jail) -> None:
-    """The lock file also pins build tools and readline, which are under the GPL and must not be shipped."""
+    """The lock file also pins build tools and libgcc, which are under the GPL and must not be shipped."""
     root = master.root / DIRECTORY
     components = json.loads((root / "bom.cdx.json").read_text())["components"]
     purls_by_name = {entry["name"]: entry["purl"] for entry in components if entry["purl"].startswith("pkg:conda/")}
