@@ -1,5 +1,6 @@
 """Manage tenants and the data sources that they own."""
 
+import builtins
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
@@ -102,7 +103,7 @@ class Tenants:
 
     def set(
         self, tenant_id: str, metadata: Mapping[str, str] | None = None, *, unset: Collection[str] = ()
-    ) -> list[MetadataChange]:
+    ) -> builtins.list[MetadataChange]:
         """Update a tenant's metadata, and return the changes.
 
         The keys in ``metadata`` are set and the keys in ``unset`` are removed. All other keys are left unchanged.
@@ -134,7 +135,7 @@ class Tenants:
         with self._open_registry() as registry:
             return registry.mark_deleted(self._build_change_info(), tenant_id, retention // timedelta(microseconds=1))
 
-    def recover(self, tenant_id: str) -> list[TenantEnvironment]:
+    def recover(self, tenant_id: str) -> builtins.list[TenantEnvironment]:
         """Cancel a tenant's pending deletion, and return the environments where its data will be synced again."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
@@ -233,7 +234,7 @@ class Tenants:
             tenant_ids = purge_expired_tenants(registry, session.clock, session.author, _ORIGIN)
             return TenantPurge(tenant_ids, self._apply_queued_changes(registry, client))
 
-    def repair(self) -> list[OutboxResult]:
+    def repair(self) -> builtins.list[OutboxResult]:
         """Finish interrupted tenant changes, and update ConfigDB to match the tenant registry.
 
         Raises:
@@ -242,7 +243,7 @@ class Tenants:
         with self._open_registry() as registry, self._session.open_client() as client:
             return Outbox(registry, lambda: client, self._session.clock, self._session.configdb_database_url).repair()
 
-    def audit(self, tenant_id: str | None = None, *, limit: int = 50) -> list[TenantAuditEntry]:
+    def audit(self, tenant_id: str | None = None, *, limit: int = 50) -> builtins.list[TenantAuditEntry]:
         """Return the newest entries of the audit trail, for one tenant or for all."""
         if tenant_id is not None:
             validate_tenant_id(tenant_id)
@@ -289,7 +290,7 @@ class Tenants:
 
     def _build_resource_paths(
         self, tenant_id: str, environment: int | None, data_sources: Sequence[str]
-    ) -> list[ResourcePath]:
+    ) -> builtins.list[ResourcePath]:
         """Return a resource path for each of the data sources.
 
         If ``data_sources`` is empty, return only the environment's path, or the tenant's path if ``environment`` is
@@ -300,7 +301,7 @@ class Tenants:
         path = ResourcePath(validate_tenant_id(tenant_id), environment)
         return [replace(path, data_source=validate_data_source(name)) for name in dict.fromkeys(data_sources)] or [path]
 
-    def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
+    def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> builtins.list[OutboxResult]:
         """Apply the tenant registry's queued changes to ConfigDB."""
         try:
             return Outbox(

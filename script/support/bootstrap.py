@@ -280,6 +280,9 @@ def main() -> int:
     except (BootstrapError, OSError) as error:
         log(f"bootstrap: {error}")
         return 1
+    except KeyboardInterrupt:
+        log("bootstrap: interrupted; run the script again to continue")
+        return 130
     return 0
 
 

@@ -95,6 +95,8 @@ def _call_worker(action: str, request: dict[str, Any], cache: Path) -> Any:
     )
     if process.returncode:
         reason = (process.stderr.strip() or f"py-rattler exited with code {process.returncode}").splitlines()[-1]
+        if os.environ.get(MIRROR_VARIABLE):
+            raise CondaError(f"{reason}. Check that {MIRROR_VARIABLE} names a reachable mirror of {CHANNEL}")
         raise CondaError(f"{reason}. Check that {CHANNEL} is reachable, or set {MIRROR_VARIABLE} to a mirror of it")
     return json.loads(process.stdout)
 

@@ -89,6 +89,8 @@ def main(cache: str, directory: str) -> None:
         conda_packages.install(LOCK_FILE, Path(directory), Path(cache), prefix=PREFIX)
     except conda_packages.CondaError as error:
         sys.exit(str(error))
+    except KeyboardInterrupt:
+        sys.exit(130)
     # With this prefix, readline cannot find its terminal database, and would print a warning on every import.
     for path in Path(directory).glob("lib/python*/lib-dynload/readline.*"):
         path.unlink()

@@ -21,7 +21,7 @@ from typing import Annotated, Any, get_origin, get_type_hints
 
 import yaml
 
-from configdb_sync.basics.common.paths import exists, is_file
+from configdb_sync.basics.common.paths import exists
 from configdb_sync.basics.common.private_files import read_private_file, write_file_atomically
 from configdb_sync.basics.common.redaction import is_misspelling
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, compose_yaml, load_yaml
@@ -177,9 +177,10 @@ class Settings:
 
 
 def _validate_file(origin: str, name: str, path: Path) -> None:
-    if not is_file(path):
+    if not path.is_file():
         raise SettingsError(
-            f"{origin}: {name!r} points to {path}, which is not a file", hint="use the path of an existing file"
+            f"{origin}: {name!r} points to {path}, which is not a file",
+            hint="use the path of an existing file that this user can access",
         )
 
 

@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from configdb_sync.basics.common import urls
-from configdb_sync.basics.common.paths import is_file
 from configdb_sync.configdb.client import api_paths
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connection import SerializingTransport
@@ -87,8 +86,8 @@ def connect(
     elif token_file is not None:
         token_source = tokens.from_file(token_file)
     base_url = CONFIGDB.parse_base_url(endpoint)
-    if ca_file is not None and not is_file(ca_file):
-        raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --configdb-ca")
+    if ca_file is not None and not ca_file.is_file():
+        raise SettingsError(f"the CA file {ca_file} is missing or inaccessible", hint="check --configdb-ca")
 
     trust = Trust(ca_file) if ca_file is not None or insecure else get_default_trust(base_url)
     http_transport = HttpTransport(

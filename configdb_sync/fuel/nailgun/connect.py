@@ -84,8 +84,8 @@ def connect(
     Raises:
         SettingsError: A setting, such as the URL or the CA file, is invalid.
     """
-    if ca_file is not None and not is_file(ca_file):
-        raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --nailgun-ca")
+    if ca_file is not None and not ca_file.is_file():
+        raise SettingsError(f"the CA file {ca_file} is missing or inaccessible", hint="check --nailgun-ca")
     trust = get_nailgun_trust(ca_file, master_certificate)
 
     def create_transport(base_url: str) -> Transport:

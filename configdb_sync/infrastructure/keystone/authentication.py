@@ -17,7 +17,6 @@ from keystoneauth1.identity import generic
 from keystoneauth1.identity.base import BaseIdentityPlugin
 
 from configdb_sync.basics.common import tls_errors, urls
-from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.errors import AccessError, ConfigDBError, SettingsError, UnavailableError, UnexpectedResponseError
 from configdb_sync.infrastructure.http.adapters import TlsRedirectAdapter, UnsafeRedirectError
@@ -189,8 +188,10 @@ def create_keystone_session(
     insecure = ca_path is None and (insecure or cloud.insecure)
     ignore_hostname = ignore_hostname and ca_path is None and default_ca is not None
     ca_path = ca_path or (None if insecure else default_ca)
-    if ca_path is not None and not is_file(ca_path):
-        raise SettingsError(f"the CA file {ca_path} does not exist", hint="check OS_CACERT and --configdb-ca")
+    if ca_path is not None and not ca_path.is_file():
+        raise SettingsError(
+            f"the CA file {ca_path} is missing or inaccessible", hint="check OS_CACERT and --configdb-ca"
+        )
     if insecure:
         urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
     # keystoneauth's warnings are either irrelevant or followed by one of our errors.

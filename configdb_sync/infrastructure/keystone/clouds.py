@@ -186,10 +186,10 @@ def _parse_cloud_config(origin: str, cloud_config: Mapping[str, Any]) -> dict[st
 
 def _find_clouds_file(environ: Mapping[str, str]) -> Path:
     explicit_path = environ.get("OS_CLIENT_CONFIG_FILE")
-    if explicit_path and not is_file(Path(explicit_path)):
+    if explicit_path and not Path(explicit_path).is_file():
         raise SettingsError(
             f"OS_CLIENT_CONFIG_FILE points to {explicit_path}, which is not a file",
-            hint="set OS_CLIENT_CONFIG_FILE to the path of a clouds.yaml",
+            hint="set OS_CLIENT_CONFIG_FILE to the path of a clouds.yaml that this user can access",
         )
     config_home = environ.get("XDG_CONFIG_HOME") or (f"{environ['HOME']}/.config" if environ.get("HOME") else None)
     candidates = [

@@ -30,6 +30,7 @@ def test_accessible_path_has_the_same_answers_as_in_pathlib(tmp_path, name):
         pytest.param(is_file, PermissionError, id="is_file"),
         pytest.param(is_dir, PermissionError, id="is_dir"),
         pytest.param(lambda _: loader._load_file(None), SettingsError, id="settings"),
+        pytest.param(lambda path: loader._validate_file("--configdb-ca", "ca", path), SettingsError, id="CA file"),
         pytest.param(lambda _: loader.read_preset("status-page"), PermissionError, id="preset"),
         pytest.param(lambda path: sqlite_copy.has_rows(path, ()), PermissionError, id="database"),
     ],
