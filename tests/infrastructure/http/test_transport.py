@@ -126,7 +126,7 @@ def test_insecure_disables_verification(https_server: tuple[str, list[tuple[int,
 
 
 def test_missing_ca_file_is_rejected() -> None:
-    with pytest.raises(SettingsError, match="does not exist"):
+    with pytest.raises(SettingsError, match="missing or inaccessible"):
         connect("https://configdb.example", ca_file=Path("/nonexistent/ca.pem"))
 
 
