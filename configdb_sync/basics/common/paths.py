@@ -1,26 +1,33 @@
 """Checks for files that distinguish a missing file from an inaccessible one.
 
 The methods of ``Path`` return False for every error. A caller would then continue without its settings file, or treat a
-database as empty, merely because a directory is unreadable. These functions raise ``OSError`` instead.
+database as empty, merely because a directory is unreadable. These functions raise an error instead.
 """
 
 import errno
 import stat
 from pathlib import Path
 
+from configdb_sync.errors import SettingsError
+
 
 def exists(path: Path) -> bool:
-    """Return whether ``path`` exists, following symbolic links."""
+    """Return whether ``path`` exists, following symbolic links. Raises ``OSError``."""
     return _read_mode(path) != 0
 
 
 def is_file(path: Path) -> bool:
-    """Return whether ``path`` is a regular file, or a symbolic link to one."""
-    return stat.S_ISREG(_read_mode(path))
+    """Return whether ``path`` is a regular file, or a symbolic link to one. Raises ``SettingsError``."""
+    try:
+        return stat.S_ISREG(_read_mode(path))
+    except OSError as error:
+        raise SettingsError(
+            f"cannot access {path}: {error.strerror}", hint="run the command as a user who can read this file"
+        ) from None
 
 
 def is_dir(path: Path) -> bool:
-    """Return whether ``path`` is a directory, or a symbolic link to one."""
+    """Return whether ``path`` is a directory, or a symbolic link to one. Raises ``OSError``."""
     return stat.S_ISDIR(_read_mode(path))
 
 

@@ -6,7 +6,10 @@ import pytest
 
 from configdb_sync.basics.common.paths import exists, is_dir, is_file
 from configdb_sync.basics.settings import loader
+from configdb_sync.configdb.client import dump
 from configdb_sync.errors import SettingsError
+from configdb_sync.fuel.nailgun.connect import get_nailgun_trust
+from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.operations.backup import sqlite_copy
 from tests.support import processes
 
@@ -27,7 +30,10 @@ def test_accessible_path_has_the_same_answers_as_in_pathlib(tmp_path, name):
     ("action", "error_type"),
     [
         pytest.param(exists, PermissionError, id="exists"),
-        pytest.param(is_file, PermissionError, id="is_file"),
+        pytest.param(is_file, SettingsError, id="is_file"),
+        pytest.param(lambda path: dump.open_dump(path.parent, None), SettingsError, id="dump"),
+        pytest.param(lambda path: get_nailgun_trust(None, path), SettingsError, id="master's certificate"),
+        pytest.param(lambda path: clouds.read({"OS_CLOUD": "a", "HOME": str(path)}), SettingsError, id="clouds.yaml"),
         pytest.param(is_dir, PermissionError, id="is_dir"),
         pytest.param(lambda _: loader._load_file(None), SettingsError, id="settings"),
         pytest.param(lambda path: loader._validate_file("--configdb-ca", "ca", path), SettingsError, id="CA file"),
