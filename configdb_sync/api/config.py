@@ -15,11 +15,11 @@ from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddre
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.inventory.selection import Names, parse_names
-from configdb_sync.core.overrides import raw_edits
-from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult
-from configdb_sync.core.overrides.rule_set import NO_RULES, DamagedRulesError
-from configdb_sync.core.overrides.secrets import mask_bookkeeping
-from configdb_sync.core.overrides.validation import Secret, check_value, unwrap_value
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError
+from configdb_sync.core.overrides.model.secrets import mask_bookkeeping
+from configdb_sync.core.overrides.parse import raw_edits
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEditor, RawResult
+from configdb_sync.core.overrides.validate.validation import Secret, check_value, unwrap_value
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 

@@ -12,8 +12,8 @@ from configdb_sync.api.wiring.sources import find_last_source, get_provider, lis
 from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
-from configdb_sync.core.overrides.replacement import Replacement, replace_node
-from configdb_sync.core.overrides.results import OverrideStatus
+from configdb_sync.core.overrides.parse.replacement import Replacement, replace_node
+from configdb_sync.core.overrides.report.results import OverrideStatus
 from configdb_sync.core.sync.cleanup.removed_nodes import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore

@@ -20,20 +20,20 @@ from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentVersion
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.selection import Names, parse_names
-from configdb_sync.core.overrides import edits
-from configdb_sync.core.overrides.clearing import clear_overrides
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
-from configdb_sync.core.overrides.edits import resolve_scopes
-from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.export import export_overrides_file
-from configdb_sync.core.overrides.file import OverridesFile
-from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
-from configdb_sync.core.overrides.node_data import RawOverride
-from configdb_sync.core.overrides.raw_documents import RawDocuments, RawResult
-from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.validated_changes import add_last_warnings
-from configdb_sync.core.overrides.validation import Proposal, Secret, unwrap_value
+from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse import edits
+from configdb_sync.core.overrides.parse.clearing import clear_overrides
+from configdb_sync.core.overrides.parse.edits import resolve_scopes
+from configdb_sync.core.overrides.parse.export import export_overrides_file
+from configdb_sync.core.overrides.parse.file import OverridesFile
+from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawResult
+from configdb_sync.core.overrides.render.node_data import RawOverride
+from configdb_sync.core.overrides.report.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
+from configdb_sync.core.overrides.validate.validated_changes import add_last_warnings
+from configdb_sync.core.overrides.validate.validation import Proposal, Secret, unwrap_value
 from configdb_sync.errors import SettingsError
 
 REMOVE = ABSENT
@@ -238,7 +238,7 @@ class Overrides:
         """Set the rules that an overrides file declares, and mark them as managed by that file.
 
         Args:
-            file: The file's path, or the result of ``core.overrides.file.parse_file``.
+            file: The file's path, or the result of ``core.overrides.parse.file.parse_file``.
             node, role, all_nodes: The nodes that the rules apply to, if the file is in Fuel's ``openstack-config``
                 format.
             prune: Remove the rules that the file manages but no longer declares.

@@ -26,14 +26,16 @@ from configdb_sync.core.deploy.verify.health import HealthWait
 from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
-from configdb_sync.core.overrides.edits import NoSuchRuleError
-from configdb_sync.core.overrides.file import InvalidFileError
-from configdb_sync.core.overrides.file_edit import TakeoverError
-from configdb_sync.core.overrides.history_entries import ArchivedChange, ArchivedRule, Change
-from configdb_sync.core.overrides.node_data import RawOverride
-from configdb_sync.core.overrides.raw_documents import RawResult
-from configdb_sync.core.overrides.replacement import Replacement
-from configdb_sync.core.overrides.results import (
+from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.parse.edits import NoSuchRuleError
+from configdb_sync.core.overrides.parse.file import InvalidFileError
+from configdb_sync.core.overrides.parse.file_edit import TakeoverError
+from configdb_sync.core.overrides.parse.raw_documents import RawResult
+from configdb_sync.core.overrides.parse.replacement import Replacement
+from configdb_sync.core.overrides.render.node_data import RawOverride
+from configdb_sync.core.overrides.report.results import (
     ApplyResult,
     ChangeResult,
     ExportResult,
@@ -41,17 +43,15 @@ from configdb_sync.core.overrides.results import (
     RemovedOverride,
     ValueChange,
 )
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
-from configdb_sync.core.overrides.validation import (
+from configdb_sync.core.overrides.validate.validation import (
     InvalidRuleError,
     RuleConflictError,
     Secret,
     TypeMismatchError,
     UnknownKeyError,
 )
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
 from configdb_sync.core.queries.stored_keys import StoredKey

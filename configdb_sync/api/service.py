@@ -24,16 +24,16 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.file import OverridesFile
-from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file
-from configdb_sync.core.overrides.managed_rules import ManagedRules, compute_version, group_by_manager
-from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
-from configdb_sync.core.overrides.raw_documents import RawDocuments
-from configdb_sync.core.overrides.results import ApplyResult, OverrideStatus
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.file import OverridesFile
+from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_overrides_file
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
+from configdb_sync.core.overrides.report.managed_rules import ManagedRules, compute_version, group_by_manager
+from configdb_sync.core.overrides.report.results import ApplyResult, OverrideStatus
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState
-from configdb_sync.core.overrides.validated_changes import check_and_change
+from configdb_sync.core.overrides.validate.validated_changes import check_and_change
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.node_values import NodeValuesPage
 from configdb_sync.core.queries.results import SearchResult

@@ -11,7 +11,7 @@ from configdb_sync.basics.hiera.keys import KeyedOutput
 from configdb_sync.core.deploy.plan import ManualEdit, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
-from configdb_sync.core.overrides.failures import FailedValue
+from configdb_sync.core.overrides.model.failures import FailedValue
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 
 

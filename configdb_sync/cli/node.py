@@ -40,7 +40,7 @@ from configdb_sync.cli.override_output import (
 )
 from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.core.overrides.results import OverrideOutput
+from configdb_sync.core.overrides.report.results import OverrideOutput
 from configdb_sync.core.sync.cleanup.removed_nodes import ForgetResult, RemovedNode
 from configdb_sync.core.sync.report.outcome import get_plan_exit_code
 from configdb_sync.core.sync.report.outputs import ProblemOutput

@@ -55,11 +55,11 @@ from configdb_sync.cli.override_output import (
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.inventory.keys import parse_assignment
-from configdb_sync.core.overrides.holds import FAILURE_HINT, UNFINISHED_HINT
-from configdb_sync.core.overrides.results import ChangeResult, OverrideOutput
+from configdb_sync.core.overrides.model.holds import FAILURE_HINT, UNFINISHED_HINT
+from configdb_sync.core.overrides.report.results import ChangeResult, OverrideOutput
+from configdb_sync.core.overrides.report.warnings import CHANGED_LIST_HINT
 from configdb_sync.core.overrides.tracking.states import HELD
-from configdb_sync.core.overrides.validation import Secret
-from configdb_sync.core.overrides.warnings import CHANGED_LIST_HINT
+from configdb_sync.core.overrides.validate.validation import Secret
 from configdb_sync.errors import SettingsError
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"

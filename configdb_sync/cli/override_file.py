@@ -34,11 +34,11 @@ from configdb_sync.cli.override_flags import (
     with_sync,
 )
 from configdb_sync.cli.override_output import show_changed_rules, show_rule_change, sync_changed_nodes
-from configdb_sync.core.overrides.file import OverridesFile, parse_file
-from configdb_sync.core.overrides.file_apply import check_overrides_file
-from configdb_sync.core.overrides.file_edit import describe_manager
-from configdb_sync.core.overrides.results import ApplyResult, OverrideOutput
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.file import OverridesFile, parse_file
+from configdb_sync.core.overrides.parse.file_apply import check_overrides_file
+from configdb_sync.core.overrides.parse.file_edit import describe_manager
+from configdb_sync.core.overrides.report.results import ApplyResult, OverrideOutput
 from configdb_sync.errors import SettingsError
 
 

@@ -22,15 +22,15 @@ from configdb_sync.basics.common.wording import (
 from configdb_sync.basics.hiera.keys import format_key, format_option_key, get_option_title
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
-from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.file_edit import describe_origin
-from configdb_sync.core.overrides.raw_documents import RawResult
-from configdb_sync.core.overrides.raw_warnings import format_warnings
-from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
-from configdb_sync.core.overrides.rules import Rule, Scope
-from configdb_sync.core.overrides.service_options import describe_ensure_change
+from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.options.service_options import describe_ensure_change
+from configdb_sync.core.overrides.parse.file_edit import describe_origin
+from configdb_sync.core.overrides.parse.raw_documents import RawResult
+from configdb_sync.core.overrides.parse.raw_warnings import format_warnings
+from configdb_sync.core.overrides.report.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.overrides.tracking.states import NodeState, State
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 lazy from configdb_sync.cli import execution
 
 _MAX_VALUE_CHANGES = 20

@@ -32,7 +32,7 @@ from configdb_sync.cli.output import show_data, show_escaped_lines, show_lines, 
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import guess_option_key, parse_key
-from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.queries.explanation import ExplainedOption, Explanation, OtherResult
 from configdb_sync.core.queries.search import KeyMatch
 from configdb_sync.core.queries.stored_keys import StoredKey

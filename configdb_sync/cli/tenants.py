@@ -22,7 +22,7 @@ from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
 from configdb_sync.cli.output import show_error, show_message, show_note
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.tenants.proxy_check import check_service_url
 from configdb_sync.tenants.results import (

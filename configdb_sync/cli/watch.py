@@ -30,7 +30,7 @@ from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, set_log_run_id, show_e
 from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.operations.findings.model import StoredFinding, group_findings
 from configdb_sync.operations.findings.store import SKIPPED
 from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport

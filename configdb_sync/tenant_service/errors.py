@@ -7,9 +7,9 @@ from typing import NamedTuple
 from configdb_sync import errors
 from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.core.inventory.nodes import UnknownNodeError
-from configdb_sync.core.overrides.file_edit import TakeoverError
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.validation import RuleConflictError
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.parse.file_edit import TakeoverError
+from configdb_sync.core.overrides.validate.validation import RuleConflictError
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.tenants import errors as tenant_errors

@@ -11,13 +11,13 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.overrides.export import build_entry
-from configdb_sync.core.overrides.file import Entry
-from configdb_sync.core.overrides.file_edit import describe_origin
-from configdb_sync.core.overrides.managed_rules import ManagedRules, RuleState
-from configdb_sync.core.overrides.results import ApplyResult, NodeStateOutput, OverrideStatus, ValueChange
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.validation import Proposal
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.export import build_entry
+from configdb_sync.core.overrides.parse.file import Entry
+from configdb_sync.core.overrides.parse.file_edit import describe_origin
+from configdb_sync.core.overrides.report.managed_rules import ManagedRules, RuleState
+from configdb_sync.core.overrides.report.results import ApplyResult, NodeStateOutput, OverrideStatus, ValueChange
+from configdb_sync.core.overrides.validate.validation import Proposal
 from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.tenants.representations import Body, Count, SelfLink
 from configdb_sync.tenants.urls import quote_path

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.core.overrides.file import check_name, convert_document
-from configdb_sync.core.overrides.history_entries import Change
-from configdb_sync.core.overrides.managed_rules import ManagedRules, RuleState
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.file import check_name, convert_document
+from configdb_sync.core.overrides.report.managed_rules import ManagedRules, RuleState
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
 from configdb_sync.infrastructure.web.requests import compute_body_etag

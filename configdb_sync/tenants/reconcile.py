@@ -27,8 +27,8 @@ from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.changes import require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import Component, DocumentAddress, StoredEnvironment
-from configdb_sync.core.overrides.purge import purge_rules
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.purge import purge_rules
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.cleanup.purged_secrets import purge_records
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.infrastructure.store.database import Database

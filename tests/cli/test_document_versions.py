@@ -11,7 +11,7 @@ from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import connect
-from configdb_sync.core.overrides.storage import RENDER_COMMENT
+from configdb_sync.core.overrides.store.storage import RENDER_COMMENT
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result
 from tests.support.trees import create_node_trees
 

@@ -14,7 +14,7 @@ from configdb_sync.basics.common.times import parse_duration, parse_future_time,
 from configdb_sync.basics.settings.loader import PARSERS
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.main import main
-from configdb_sync.core.overrides.expiry import parse_expiry
+from configdb_sync.core.overrides.model.expiry import parse_expiry
 from configdb_sync.errors import SettingsError
 from tests.cli.support import LEAF_COMMANDS
 from tests.support.command_line import CommandLine

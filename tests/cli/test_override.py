@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import ConfigDBError
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine, create_command_line

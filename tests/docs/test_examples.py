@@ -10,7 +10,7 @@ import pytest
 
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.derived_values import list_other_names
+from configdb_sync.core.overrides.render.derived_values import list_other_names
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -22,12 +22,12 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
 from configdb_sync.core.overrides.editor import HoldRequest
-from configdb_sync.core.overrides.failures import ChangedLeaf, ChangedValue, FailedChange, Failure
-from configdb_sync.core.overrides.hold_editor import HoldEditor
-from configdb_sync.core.overrides.holds import Copies, Hold
-from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue, FailedChange, Failure
+from configdb_sync.core.overrides.model.holds import Copies, Hold
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.options.service_options import ServiceOption
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.render.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange, UnverifiedKey
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.bootstrap import open_store

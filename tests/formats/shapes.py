@@ -25,10 +25,10 @@ from configdb_sync.configdb.client.dump import DumpEntry, Manifest
 from configdb_sync.configdb.server.schema import SCHEMA
 from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.inventory.storage import _Index
-from configdb_sync.core.overrides.file import FileContent
-from configdb_sync.core.overrides.history_entries import ArchivedChange
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.model.history_entries import ArchivedChange
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.parse.file import FileContent
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.sync.report.outputs import ReportOutput
 from configdb_sync.infrastructure.store import keyring

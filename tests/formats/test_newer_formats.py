@@ -15,7 +15,7 @@ import pytest
 from configdb_sync.api import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import LevelPath
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from tests.formats.frozen import attach_nodes, dump_database, hash_files, list_generations, thaw
 from tests.formats.scenario import Master
 from tests.formats.shapes import ALL_FORMATS

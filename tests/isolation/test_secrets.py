@@ -13,8 +13,8 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.masking import contains_mask
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
-from configdb_sync.core.overrides.secrets import add_secret_fields
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.secrets import add_secret_fields
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.infrastructure.web.access import Caller
 from configdb_sync.tenants.status import Status

@@ -18,7 +18,7 @@ from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.basics.hiera.layouts import Layout
 from configdb_sync.configdb.client.api_paths import build_document_path
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.infrastructure.http.session import ApiCall
 from tests.support.clocks import ManualClock

@@ -3,7 +3,7 @@
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import Json
-from configdb_sync.core.overrides.file import FileContent
+from configdb_sync.core.overrides.parse.file import FileContent
 
 
 def build_schema() -> dict[str, Json]:

@@ -12,7 +12,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import track_replaced_files
 from configdb_sync.configdb.client import dump
 from configdb_sync.configdb.client.dump import DumpEntry, LoadResult
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
 from configdb_sync.operations.backup.dump_load import list_replaced_files, strip_rendered_blocks
 

@@ -10,8 +10,8 @@ from functools import cached_property
 from pathlib import Path
 
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.core.overrides.results import ChangeResult
-from configdb_sync.core.overrides.validated_changes import check_and_change
+from configdb_sync.core.overrides.report.results import ChangeResult
+from configdb_sync.core.overrides.validate.validated_changes import check_and_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.option_facts import (
     OptionInspection,

@@ -18,7 +18,7 @@ from configdb_sync.api.wiring.tracking import open_tracker, track_changes
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError

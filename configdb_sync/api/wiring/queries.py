@@ -30,7 +30,7 @@ lazy from configdb_sync.api.wiring.option_inspection import OptionChecker
 lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.sources import can_forget_nodes
 lazy from configdb_sync.core.inventory.discovery import select_in_source
-lazy from configdb_sync.core.overrides.option_validation import list_option_queries
+lazy from configdb_sync.core.overrides.validate.option_validation import list_option_queries
 lazy from configdb_sync.core.queries.option_lookup import add_option_facts
 lazy from configdb_sync.fuel.nodes.directory import DirectoryNodes
 

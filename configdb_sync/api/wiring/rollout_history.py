@@ -15,9 +15,9 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
 from configdb_sync.core.overrides.editor import HoldRequest
-from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import UnknownNameError

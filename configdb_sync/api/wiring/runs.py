@@ -27,7 +27,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.editor import HoldRequest
-from configdb_sync.core.overrides.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker

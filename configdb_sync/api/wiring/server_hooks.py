@@ -18,9 +18,9 @@ from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
 from configdb_sync.configdb.server.messages import Authorship
 from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
-from configdb_sync.core.overrides.raw_documents import RawEditor, build_history_only_request
-from configdb_sync.core.overrides.raw_warnings import format_warnings
-from configdb_sync.core.overrides.validation import check_reason
+from configdb_sync.core.overrides.parse.raw_documents import RawEditor, build_history_only_request
+from configdb_sync.core.overrides.parse.raw_warnings import format_warnings
+from configdb_sync.core.overrides.validate.validation import check_reason
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
 from configdb_sync.infrastructure.http.session import NO_RETRIES

@@ -13,8 +13,8 @@ from configdb_sync.api.wiring.status_updates import store_status, update_status
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.overrides.editor import WriteAccess
-from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import ChangeTracker, log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker

@@ -1,7 +1,7 @@
 """Version numbers of the formats that configdb-sync stores.
 
 ``docs/design/storage.md`` describes each format. When you change a released format, increment its version and convert
-the released versions: ConfigDB's documents in ``core.overrides.conversion``, and the databases in a migration.
+the released versions: ConfigDB's documents in ``core.overrides.store.conversion``, and the databases in a migration.
 
 Reading data that has a newer format version raises an error. Without this check, such data could be mistaken for
 damaged or empty data and be overwritten after a downgrade.

@@ -3,7 +3,7 @@
 A secret is displayed as a placeholder that contains a short HMAC, computed with a key from the state directory. Equal
 secrets have equal placeholders, but a secret cannot be guessed from its placeholder without the key.
 
-``secret_patterns`` detects secrets, and ``core.overrides.secrets`` builds the masker for an environment.
+``secret_patterns`` detects secrets, and ``core.overrides.model.secrets`` builds the masker for an environment.
 """
 
 import functools

@@ -20,7 +20,7 @@ does not correspond to a file or belong to a tenant.
 """
 
 HISTORY_DATA_SOURCE = "bookkeeping-history"
-"""The reserved data source that holds an environment's older changes. See ``core.overrides.archive``."""
+"""The reserved data source that holds an environment's older changes. See ``core.overrides.store.archive``."""
 
 INTERNAL_DATA_SOURCES = frozenset({BOOKKEEPING_DATA_SOURCE, HISTORY_DATA_SOURCE})
 

@@ -5,7 +5,7 @@ from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import PLAN_SETTINGS, with_environment
 from configdb_sync.cli.output import show_message
-from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.model.expiry import format_time
 
 
 @command("finish-nodes", example="configdb-sync admin finish-nodes --env 1")

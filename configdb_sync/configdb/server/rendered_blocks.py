@@ -7,7 +7,7 @@ A third-party client reads and replaces only the raw overrides. Its PUT request 
 comes from a rule, or overwrite that value with an outdated copy from an earlier GET request.
 
 The rendered blocks are listed in the node's *ledger*, an internal document that is described in
-``core/overrides/ledger.py``.
+``core/overrides/model/ledger.py``.
 """
 
 from collections.abc import Collection

@@ -11,7 +11,7 @@ import msgspec
 import sqlalchemy as sa
 
 from configdb_sync.core.deploy.plan import Batch
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.service_options import ServiceOption
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.schema import ROLLOUTS

@@ -13,9 +13,14 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import DesiredOption
-from configdb_sync.core.overrides.failures import FailedValue
-from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_known_option
+from configdb_sync.core.overrides.model.failures import FailedValue
+from configdb_sync.core.overrides.options.service_options import (
+    OptionTexts,
+    ServiceOption,
+    is_file_option,
+    is_known_option,
+)
+from configdb_sync.core.overrides.render.desired_options import DesiredOption
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.errors import SettingsError
 

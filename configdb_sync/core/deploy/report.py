@@ -13,9 +13,9 @@ from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
-from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.core.overrides.failures import FailedValue
-from configdb_sync.core.overrides.holds import FAILURE_HINT
+from configdb_sync.core.overrides.model.failures import FailedValue
+from configdb_sync.core.overrides.model.holds import FAILURE_HINT
+from configdb_sync.core.overrides.render.derived_values import GLOBALS_TASK
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID

@@ -41,7 +41,7 @@ from configdb_sync.core.deploy.show.revert_instructions import format_revert_ins
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS
 from configdb_sync.core.deploy.verify.probe import EXAMPLE_CHECK, MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
-from configdb_sync.core.overrides.history_entries import Change
+from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
 

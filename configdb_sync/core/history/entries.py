@@ -10,9 +10,9 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.core.history.undo import find_blocks_by_digest, group_blocks_by_document
-from configdb_sync.core.overrides.history_entries import ArchivedChange, BlockChange, Change
-from configdb_sync.core.overrides.raw_documents import RawDocuments
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.history_entries import ArchivedChange, BlockChange, Change
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
 from configdb_sync.core.sync import diff
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.runs import RunNode, StoredRun

@@ -11,19 +11,19 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import replace_value
 from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.history_entries import (
+from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.history_entries import (
     FAILURE_ACTION,
     MAX_HISTORY,
     ArchivedChange,
     BlockChange,
     Change,
 )
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
 
 _LIST_HINT = "`configdb-sync history list` shows the history"

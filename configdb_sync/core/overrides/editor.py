@@ -18,37 +18,37 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides import validation
-from configdb_sync.core.overrides.debug_log import log_rule_outcomes
-from configdb_sync.core.overrides.history_entries import FAILURE_ACTION, BlockChange, Change
-from configdb_sync.core.overrides.hold_editor import HoldEditor
-from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.mapping_warnings import find_rule_mapping_warnings
-from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
-from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.rule_readers import (
+from configdb_sync.core.overrides.model.history_entries import FAILURE_ACTION, BlockChange, Change
+from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.model.secrets import is_secret_key
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.preview import ValueChanges, find_covered_rules, iter_node_warnings
+from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.rendering import Rendering, render
+from configdb_sync.core.overrides.report.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.report.results import ChangeResult, OverrideStatus
+from configdb_sync.core.overrides.report.rule_readers import (
     find_fragment_warnings,
     find_late_writer_warnings,
     find_reader_warnings,
     list_reading_tasks,
 )
-from configdb_sync.core.overrides.rule_set import NO_RULES, DamagedRulesError, RuleSet
-from configdb_sync.core.overrides.rules import Rule, Scope
-from configdb_sync.core.overrides.secrets import is_secret_key
-from configdb_sync.core.overrides.storage import check_rules_exist
-from configdb_sync.core.overrides.tracking.observations import ChangedNode
-from configdb_sync.core.overrides.tracking.states import NodeState
-from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal
-from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.overrides.warnings import (
+from configdb_sync.core.overrides.report.warnings import (
     OverrideWarning,
     find_interpolation_warnings,
     find_literal_key_warnings,
     find_logging_warnings,
     find_other_name_warnings,
 )
+from configdb_sync.core.overrides.store.storage import check_rules_exist
+from configdb_sync.core.overrides.tracking.observations import ChangedNode
+from configdb_sync.core.overrides.tracking.states import NodeState
+from configdb_sync.core.overrides.validate import validation
+from configdb_sync.core.overrides.validate.mapping_warnings import find_rule_mapping_warnings
+from configdb_sync.core.overrides.validate.validation import InvalidRuleError, Proposal
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 

@@ -14,20 +14,20 @@ from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.configdb.client.model import OVERRIDES
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
-from configdb_sync.core.overrides.effects import compute_removal_states, compute_state
-from configdb_sync.core.overrides.history_entries import BlockID
-from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.literal_keys import describe_literal_keys
-from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import Rendering, is_for_missing_service, render
-from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import Rule, select_active_rules
-from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.core.overrides.model.history_entries import BlockID
+from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service, render
+from configdb_sync.core.overrides.report.effects import compute_removal_states, compute_state
+from configdb_sync.core.overrides.report.results import OverrideStatus, RemovedOverride
+from configdb_sync.core.overrides.store.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
+from configdb_sync.core.overrides.validate.literal_keys import describe_literal_keys
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client import edits
-from configdb_sync.core.overrides.service_options import is_implied_difference
+from configdb_sync.core.overrides.options.service_options import is_implied_difference
 
 NodeDocuments = Mapping[str, Document]
 """A node's effective data by data source."""

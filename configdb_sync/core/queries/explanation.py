@@ -25,10 +25,10 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, StoredEnvironment
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.history_entries import BlockID
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.history_entries import BlockID
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.queries.key_readers import ExplainedReader, KeyReaders
 
 

@@ -12,7 +12,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import NodeSettings
 from configdb_sync.basics.hiera.lookup import HieraLookupError, MergeStrategy, lookup
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
+from configdb_sync.core.overrides.render.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
 from configdb_sync.core.readers.model import LookupType, ReaderMap
 
 

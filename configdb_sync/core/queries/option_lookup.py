@@ -14,8 +14,8 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.common.wording import format_names, group_by_line, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.option_validation import mask_option_value
-from configdb_sync.core.overrides.service_options import format_option_texts
+from configdb_sync.core.overrides.options.service_options import format_option_texts
+from configdb_sync.core.overrides.validate.option_validation import mask_option_value
 from configdb_sync.core.queries.explanation import ExplainedOption
 from configdb_sync.core.queries.results import LookupResult, MissingKeyError
 from configdb_sync.errors import SettingsError

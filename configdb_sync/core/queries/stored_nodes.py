@@ -18,7 +18,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings

@@ -10,9 +10,9 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.common.masking import Masker, Path
 from configdb_sync.basics.common.value_format import MAX_VALUE_LENGTH, format_difference, format_masked_value
 from configdb_sync.core.inventory.keys import is_prefix
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rules import Provenance
-from configdb_sync.core.overrides.service_options import is_implied_difference
+from configdb_sync.core.overrides.model.rules import Provenance
+from configdb_sync.core.overrides.options.service_options import is_implied_difference
+from configdb_sync.core.overrides.render.rendering import Rendering
 
 _MAX_DISPLAYED_ITEMS = MAX_VALUE_LENGTH // len("1, ") + 1
 """The maximum number of list items that fit in a displayed value.

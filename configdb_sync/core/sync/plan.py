@@ -20,8 +20,8 @@ from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.data_sources import NodeMap
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.ledger import KeyDigest
-from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.overrides.model.ledger import KeyDigest
+from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes

@@ -22,12 +22,12 @@ from configdb_sync.core.inventory.storage import (
     load_inventory,
     read_remembered_data_sources,
 )
-from configdb_sync.core.overrides.hold_editor import may_need_update
-from configdb_sync.core.overrides.ledger import KeyDigest
+from configdb_sync.core.overrides.model.ledger import KeyDigest
+from configdb_sync.core.overrides.plan.hold_editor import may_need_update
+from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.states import KeyCheck
-from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.core.sync.decide.override_warnings import find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.node_steps import plan_node

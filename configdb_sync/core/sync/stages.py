@@ -24,7 +24,7 @@ from configdb_sync.basics.common.wording import (
     list_first,
     sanitize_line,
 )
-from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.plan_lines import find_shared_notes, format_warnings

@@ -7,7 +7,7 @@ from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, INTERNAL_
 from configdb_sync.configdb.client.dump import DumpEntry
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 
 
 def strip_rendered_blocks(

@@ -15,7 +15,7 @@ from configdb_sync.configdb.client.addresses import Addresses, read_recorded_lev
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import StoredEnvironment
 from configdb_sync.core.inventory.storage import list_indexed_ids
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import EnvironmentMismatchError
 
 

@@ -17,9 +17,9 @@ from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.basics.common.wording import describe_outage, format_names, format_node_ids, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping
-from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.rule_readers import describe_late_writers
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.report.rule_readers import describe_late_writers
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.readers.model import ReaderMap

@@ -15,7 +15,7 @@ from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.overrides.holds import HoldSummary
+from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions

@@ -12,7 +12,7 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_names, format_node_ids
-from configdb_sync.core.overrides.holds import FAILURE_HINT
+from configdb_sync.core.overrides.model.holds import FAILURE_HINT
 
 
 class FindingKind(StrEnum):

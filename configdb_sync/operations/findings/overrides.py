@@ -13,10 +13,10 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.rules import Rule, Scope
-from configdb_sync.core.overrides.warnings import (
+from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.render.node_data import RawAddress
+from configdb_sync.core.overrides.report.warnings import (
     WarningKind,
     advise_forgetting,
     describe_failure,

@@ -8,7 +8,7 @@ from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
-from configdb_sync.core.overrides.results import OverrideStatus
+from configdb_sync.core.overrides.report.results import OverrideStatus
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import SearchResult

@@ -1,7 +1,7 @@
 """Compare a data source's values, overrides and effective data key by key.
 
 The comparison uses *leaves*, which are keys that do not contain other keys, such as ``rabbit.user``. To determine
-whether an override has an effect, use ``core.overrides.effects`` instead.
+whether an override has an effect, use ``core.overrides.render.effects`` instead.
 """
 
 from collections.abc import Collection, Iterator, Sequence

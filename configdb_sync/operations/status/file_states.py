@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.configdb.client.model import OverrideSummary
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.infrastructure.store.runs import RUNNING

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.truth import NoTruthValue
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.operations.findings.detection import get_findings_exit_code

@@ -17,7 +17,7 @@ from typing import Any
 from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.pending import forecast_expiries
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState

@@ -7,7 +7,7 @@ from configdb_sync.basics.common.private_files import read_text_file
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.settings import loader
 from configdb_sync.configdb.client import typed
-from configdb_sync.core.overrides.file import parse_file
+from configdb_sync.core.overrides.parse.file import parse_file
 from configdb_sync.fuel.plugin import fuel_settings
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.policy.files import read_policy_file

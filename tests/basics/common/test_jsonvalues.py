@@ -18,7 +18,7 @@ from configdb_sync.basics.common.jsonvalues import (
     iter_members,
     loads,
 )
-from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.model.ledger import compute_digest
 from tests.basics.common.json_samples import VALUES, try_loads
 
 

@@ -38,15 +38,15 @@ from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.editor import HoldRequest
-from configdb_sync.core.overrides.history_entries import Change
-from configdb_sync.core.overrides.hold_editor import HoldEditor
-from configdb_sync.core.overrides.holds import HoldSummary
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.node_services import find_missing_types
-from configdb_sync.core.overrides.rendering import render
-from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.options.node_services import find_missing_types
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides, list_versions
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys

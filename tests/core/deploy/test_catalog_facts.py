@@ -9,9 +9,9 @@ from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
 from configdb_sync.core.deploy.prepare.service_starts import STARTED_DAEMONS
 from configdb_sync.core.deploy.prepare.traffic_hazards import HAZARDS, ROUTING_AGENTS, match_keys
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.derived_values import list_input_keys
-from configdb_sync.core.overrides.node_services import find_missing_types
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.node_services import find_missing_types
+from configdb_sync.core.overrides.options.service_options import ServiceOption
+from configdb_sync.core.overrides.render.derived_values import list_input_keys
 from configdb_sync.fuel.nodes.pacemaker import get_resource_program
 from tests.support.fixtures import require_data
 from tests.support.node_services import TYPES_BY_ROLE

@@ -13,11 +13,11 @@ from msgspec import structs
 
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, KeyDigest, Ledger
-from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import render
-from configdb_sync.core.overrides.rule_set import NO_RULES
-from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.model.ledger import ChangedList, CopiedValue, KeyDigest, Ledger
+from configdb_sync.core.overrides.model.rule_set import NO_RULES
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker

@@ -11,7 +11,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
 from configdb_sync.errors import BusyError, UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 

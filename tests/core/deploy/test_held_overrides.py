@@ -11,7 +11,7 @@ import pytest
 from configdb_sync.api import ExitCode, Secret
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.tracking import open_tracker
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.tracking.deployed_overrides import decode_versions
 from configdb_sync.core.sync.write.apply import NodeApplier
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs

@@ -9,7 +9,7 @@ import pytest
 from configdb_sync.api import ExitCode
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.holds import NOT_HELD
+from configdb_sync.core.overrides.model.holds import NOT_HELD
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 from tests.core.deploy.test_unverified_changes import deploy_unverified, run_job

@@ -11,8 +11,8 @@ from configdb_sync.api import ExitCode, RolloutListener
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.rendering import render
-from configdb_sync.core.overrides.rule_set import NO_RULES
+from configdb_sync.core.overrides.model.rule_set import NO_RULES
+from configdb_sync.core.overrides.render.rendering import render
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 
 OTHER_TITLE = "filter:audit/factory"

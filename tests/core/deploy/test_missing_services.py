@@ -93,7 +93,7 @@ def test_first_sync_removes_what_an_earlier_release_wrote_and_leaves_nothing_to_
     # The version is part of a node's fingerprint, so the first sync after an upgrade examines every node.
     with (
         mock.patch("configdb_sync.core.sync.read.fingerprint.__version__", "0.1.1"),
-        mock.patch("configdb_sync.core.overrides.node_services._ALL_TYPES", frozenset()),
+        mock.patch("configdb_sync.core.overrides.options.node_services._ALL_TYPES", frozenset()),
     ):
         fuel.env.overrides.set(KEY, 4, all_nodes=True)
         fuel.cloud.sync()

@@ -6,7 +6,7 @@ import pytest
 
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS, OTHER_FILE_TYPES
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
+from configdb_sync.core.overrides.options.service_options import ServiceOption, is_file_option
 from configdb_sync.errors import SettingsError
 from tests.core.deploy.memory_cloud import open_memory_cloud
 from tests.support.node_services import TYPES_BY_ROLE

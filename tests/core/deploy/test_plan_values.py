@@ -10,7 +10,7 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, Plann
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.option_validation import collect_warnings
+from configdb_sync.core.overrides.validate.option_validation import collect_warnings
 from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuery
 from configdb_sync.fuel.nodes.option_facts import OptionFacts, build_failed_inspection
 from configdb_sync.fuel.nodes.service_files import OptionSource, ServiceFile

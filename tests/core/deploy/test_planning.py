@@ -24,8 +24,8 @@ from configdb_sync.core.deploy.plan import (
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import DesiredOption
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.service_options import ServiceOption
+from configdb_sync.core.overrides.render.desired_options import DesiredOption
 from configdb_sync.errors import SettingsError
 
 

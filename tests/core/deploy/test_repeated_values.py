@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.overrides.ledger import CopiedValue, PluginCopy, compute_digest
+from configdb_sync.core.overrides.model.ledger import CopiedValue, PluginCopy, compute_digest
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from tests.core.deploy.conftest import FuelCloud
 from tests.core.deploy.memory_cloud import OPTION, TITLE, MemoryCloud

@@ -8,9 +8,9 @@ import pytest
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.core.deploy.show.revert_instructions import find_causes, format_revert_instructions
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.history_entries import BlockChange, Change
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.rules import ALL_NODES, Rule
+from configdb_sync.core.overrides.model.history_entries import BlockChange, Change
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RULE = Rule(scope=ALL_NODES, key=("debug",), value=True, author="alice", created_at=NOW)

@@ -28,8 +28,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from configdb_sync.core.inventory.keys import get_value, overlaps_any, parse_key
-from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.rendering import render
+from configdb_sync.core.overrides.render.node_data import Documents
+from configdb_sync.core.overrides.render.rendering import render
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, TASKS, format_option_key, open_fuel_cloud
 from tests.support.command_line import CommandLine
 from tests.support.state_machines import run_slow_machine

@@ -7,8 +7,8 @@ import pytest
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import DesiredOption
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.service_options import ServiceOption
+from configdb_sync.core.overrides.render.desired_options import DesiredOption
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM
 from tests.core.deploy.memory_cloud import SERVICE, TITLE
 from tests.support.node_services import ServiceBus

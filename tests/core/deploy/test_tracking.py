@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.plan import ChangedKey
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.service_options import ServiceOption
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (

@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 

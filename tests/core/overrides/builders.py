@@ -7,10 +7,10 @@ from typing import Any
 
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rule_set import NO_RULES
-from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.model.rule_set import NO_RULES
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering, render
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LATER = NOW + timedelta(hours=1)

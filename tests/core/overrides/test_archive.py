@@ -14,13 +14,13 @@ from configdb_sync.configdb.client.changes import iter_version_contents, require
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.history.entries import ChangeEntry
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides import archive
-from configdb_sync.core.overrides.archive import HistoryArchive
-from configdb_sync.core.overrides.history_entries import ArchivedChange, BlockChange, Change
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.purge import purge_rules
-from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.history_entries import ArchivedChange, BlockChange, Change
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.store import archive
+from configdb_sync.core.overrides.store.archive import HistoryArchive
+from configdb_sync.core.overrides.store.purge import purge_rules
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import UnavailableError
 from configdb_sync.tenants.reconcile import find_adoptable_definitions
 from tests.core.overrides.builders import NOW, build_rule
@@ -33,7 +33,7 @@ class Crash(BaseException):
 @pytest.fixture
 def storage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OverrideStorage]:
     """An environment that keeps 2 changes in its rules document, and 6 in all."""
-    monkeypatch.setattr("configdb_sync.core.overrides.rule_set.MAX_HISTORY", 2)
+    monkeypatch.setattr("configdb_sync.core.overrides.model.rule_set.MAX_HISTORY", 2)
     monkeypatch.setattr(archive, "MAX_KEPT_CHANGES", 6)
     with connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite") as client:
         component = client.create_component("admin/5", ["astute", "globals", "bookkeeping"])

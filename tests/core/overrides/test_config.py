@@ -8,10 +8,10 @@ from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.edits import NotOverriddenError
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.overrides.validation import TypeMismatchError
+from configdb_sync.core.overrides.validate.validation import TypeMismatchError
 from configdb_sync.errors import SettingsError, UnavailableError
 from tests.support.cloud import Cloud
 

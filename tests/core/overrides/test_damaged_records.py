@@ -13,8 +13,8 @@ from configdb_sync.api import REMOVE
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decompress_json, is_json_equal
 from configdb_sync.basics.hiera.writer import OriginalText
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.rule_set import DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError, RuleSet
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.write import apply
 from configdb_sync.core.sync.write.file_content import PreparedWrite, prepare_write

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.debug_log import log_rule_outcomes
-from configdb_sync.core.overrides.rule_set import NO_RULES
+from configdb_sync.core.overrides.model.rule_set import NO_RULES
+from configdb_sync.core.overrides.report.debug_log import log_rule_outcomes
 from tests.core.overrides.builders import CINDER, CONTROLLER, build_data, build_rule, render_rules
 from tests.support.cloud import Cloud
 

@@ -8,15 +8,15 @@ from typing import Any
 import pytest
 
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides import rendering as rendering_module
-from configdb_sync.core.overrides.desired_options import list_desired_options
-from configdb_sync.core.overrides.effects import compute_state
-from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.service_options import format_option_texts
+from configdb_sync.core.overrides.options.service_options import format_option_texts
+from configdb_sync.core.overrides.render import rendering as rendering_module
+from configdb_sync.core.overrides.render.desired_options import list_desired_options
+from configdb_sync.core.overrides.render.node_data import RawAddress, RawOverride
+from configdb_sync.core.overrides.render.rendering import Rendering
+from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.observations import observe_keys
 from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.overrides.validation import Untyped, unwrap_value
+from configdb_sync.core.overrides.validate.validation import Untyped, unwrap_value
 from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, build_data, build_rule, render_rules
 from tests.hiera_backend.backend import require_programs
 from tests.support.cloud import Cloud

@@ -14,11 +14,11 @@ from jsonschema import Draft202012Validator
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.expiry import parse_expiry
-from configdb_sync.core.overrides.export import assign_secret_variables, build_entry
-from configdb_sync.core.overrides.file import FileContent, InvalidFileError, decode_value, format_file, parse_file
-from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
-from configdb_sync.core.overrides.validation import Proposal
+from configdb_sync.core.overrides.model.expiry import parse_expiry
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.parse.export import assign_secret_variables, build_entry
+from configdb_sync.core.overrides.parse.file import FileContent, InvalidFileError, decode_value, format_file, parse_file
+from configdb_sync.core.overrides.validate.validation import Proposal
 from tests.support.overrides_schema import build_schema
 
 SCHEMA = Draft202012Validator(build_schema())

@@ -8,11 +8,11 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.keys import parse_key, replace_value
-from configdb_sync.core.overrides import derived_values
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.warnings import find_gap_warnings, find_state_warnings
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.render import derived_values
+from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.report.warnings import find_gap_warnings, find_state_warnings
 from tests.core.overrides.builders import NODE, build_rule, render_rules
 from tests.support.cloud import Cloud
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from configdb_sync.core.overrides.option_validation import find_file_warnings
+from configdb_sync.core.overrides.validate.option_validation import find_file_warnings
 from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuery
 from configdb_sync.fuel.nodes.option_facts import USE_QUOTA_CLASS, OptionFacts, PlannedLines
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile

@@ -2,7 +2,7 @@
 
 import pytest
 
-from configdb_sync.core.overrides.literal_keys import describe_literal_keys
+from configdb_sync.core.overrides.validate.literal_keys import describe_literal_keys
 from tests.support.cloud import Cloud
 
 OPTION = "nova.conf:DEFAULT/debug"

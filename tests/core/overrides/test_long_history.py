@@ -7,9 +7,9 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.history.undo import NoSuchEntryError
-from configdb_sync.core.overrides.history_entries import MAX_HISTORY, MAX_KEPT_CHANGES, BlockChange, Change
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY, MAX_KEPT_CHANGES, BlockChange, Change
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from tests.core.overrides.commands import delete_and_purge_tenant
 from tests.support.cloud import Cloud

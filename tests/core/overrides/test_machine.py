@@ -22,7 +22,7 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.server.app import create_app
-from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.render.node_data import RawOverride
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.errors import AmbiguousError, NodeFileError

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.node_services import find_missing_types, is_service_missing
+from configdb_sync.core.overrides.options.node_services import find_missing_types, is_service_missing
 from tests.core.overrides.builders import build_data, build_rule, render_rules
 
 OWN_PLUGIN = {"plugins": [{"name": "configdb-sync"}]}

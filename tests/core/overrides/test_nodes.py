@@ -10,11 +10,11 @@ import pytest
 from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
-from configdb_sync.core.overrides.edits import NoSuchRuleError
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import Scope
-from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.overrides.validation import RuleConflictError
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Scope
+from configdb_sync.core.overrides.parse.edits import NoSuchRuleError
+from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.validate.validation import RuleConflictError
 from configdb_sync.core.queries.results import MissingKeyError
 from configdb_sync.errors import BusyError, SettingsError
 from configdb_sync.infrastructure.http.transport import HttpRequest

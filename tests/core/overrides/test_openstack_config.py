@@ -5,8 +5,8 @@ from textwrap import indent
 import pytest
 
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.overrides.file import parse_file
-from configdb_sync.core.overrides.file_apply import check_overrides_file
+from configdb_sync.core.overrides.parse.file import parse_file
+from configdb_sync.core.overrides.parse.file_apply import check_overrides_file
 from configdb_sync.errors import SettingsError
 from tests.support.cloud import Cloud
 

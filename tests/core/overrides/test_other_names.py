@@ -11,8 +11,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.keys import get_value, parse_key
-from configdb_sync.core.overrides.derived_values import is_derived_key, list_other_names
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.render.derived_values import is_derived_key, list_other_names
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.conftest import clock, master
 from tests.core.sync.master import Master

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.masking import Masker, erase_digests
-from configdb_sync.core.overrides.plugin_secrets import PluginScan, PluginSecrets
+from configdb_sync.core.overrides.model.plugin_secrets import PluginScan, PluginSecrets
 
 MASK = "<masked 00000000>"
 TOKEN = "7c1e90ab-52d4-f3a8-06be-91d27c44e0f5"

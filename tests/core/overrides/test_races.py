@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import BusyError, ConcurrentChangeError
 from configdb_sync.infrastructure.http.transport import HttpRequest
 from tests.core.overrides.interruptions import before_requests

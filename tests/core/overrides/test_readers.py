@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.overrides.results import ChangeResult
-from configdb_sync.core.overrides.validation import TypeMismatchError, UnknownKeyError
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.report.results import ChangeResult
+from configdb_sync.core.overrides.report.warnings import WarningKind
+from configdb_sync.core.overrides.validate.validation import TypeMismatchError, UnknownKeyError
 from tests.support.cloud import Cloud
 from tests.support.manifests import write_modules
 

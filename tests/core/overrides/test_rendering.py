@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.hiera.gaps import HierarchyGap
-from configdb_sync.core.overrides.effects import compute_state
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.errors import ConflictError

@@ -12,9 +12,9 @@ import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.core.overrides.editor import OverrideEditor
-from configdb_sync.core.overrides.file import parse_file
-from configdb_sync.core.overrides.history_entries import MAX_HISTORY
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.parse.file import parse_file
 from configdb_sync.errors import UnavailableError
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud

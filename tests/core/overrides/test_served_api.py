@@ -6,8 +6,8 @@ import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.core.history.entries import ChangeEntry
-from configdb_sync.core.overrides.history_entries import Change
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import UnavailableError
 from tests.support.cloud import Cloud
 from tests.support.configdb_server import NODE, ROOT, Api

@@ -8,8 +8,8 @@ import pytest
 
 from configdb_sync.api import Secret
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.secrets import mask_bookkeeping
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.secrets import mask_bookkeeping
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from tests.support.cloud import Cloud
 

@@ -7,7 +7,7 @@ import pytest
 
 from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.history.undo import UndoConflictError
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.operations.status.parameters import OverridesQuery
 from configdb_sync.operations.status.views.nodes import get_node
 from configdb_sync.operations.status.views.overrides import list_overrides

@@ -11,8 +11,8 @@ import pytest
 from configdb_sync.api import REMOVE, Secret
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.inventory.nodes import UnknownNodeError
-from configdb_sync.core.overrides.expiry import parse_expiry
-from configdb_sync.core.overrides.validation import (
+from configdb_sync.core.overrides.model.expiry import parse_expiry
+from configdb_sync.core.overrides.validate.validation import (
     InvalidRuleError,
     Proposal,
     RuleConflictError,

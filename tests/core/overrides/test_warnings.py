@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.operations.status.views.overrides import build_override_item
 from tests.support.cloud import Cloud
 

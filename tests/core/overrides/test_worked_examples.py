@@ -7,11 +7,11 @@ from textwrap import indent
 import pytest
 
 from configdb_sync.cli.override_output import _format_changed_rules
-from configdb_sync.core.overrides import validation
-from configdb_sync.core.overrides.effects import compute_state
-from configdb_sync.core.overrides.preview import ValueChanges
-from configdb_sync.core.overrides.rendering import find_target_sources
+from configdb_sync.core.overrides.plan.preview import ValueChanges
+from configdb_sync.core.overrides.render.rendering import find_target_sources
+from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.states import State
+from configdb_sync.core.overrides.validate import validation
 from tests.core.overrides.builders import NODE, NODE_1, NOW, build_data, build_rule, render_rules
 from tests.support.cloud import Cloud
 

@@ -14,10 +14,10 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.overrides.history_entries import Change
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.locked_run import RunSession
 from configdb_sync.core.sync.options import RunOptions

@@ -5,7 +5,7 @@ import hashlib
 import pytest
 
 from configdb_sync.basics.hiera.marker import read_marker
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 from configdb_sync.core.sync.options import ChangeHandling
 from configdb_sync.errors import AccessError, BusyError, FileChangedError, RequestRejectedError, UnexpectedResponseError
 from configdb_sync.infrastructure.http.transport import HttpRequest

@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime
 
-from configdb_sync.core.overrides.rules import Provenance, Scope
+from configdb_sync.core.overrides.model.rules import Provenance, Scope
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.summary import ChangeGroup
 

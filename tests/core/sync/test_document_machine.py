@@ -24,8 +24,8 @@ from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
-from configdb_sync.core.overrides.ledger import KeyDigest, Ledger, compute_digest
-from configdb_sync.core.overrides.rule_set import NO_RULES
+from configdb_sync.core.overrides.model.ledger import KeyDigest, Ledger, compute_digest
+from configdb_sync.core.overrides.model.rule_set import NO_RULES
 from configdb_sync.core.sync.attribute.base_values import SourceDocument
 from configdb_sync.core.sync.attribute.documents import derive_file_values
 from configdb_sync.core.sync.attribute.lost_records import attach_record

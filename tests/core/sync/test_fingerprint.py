@@ -13,8 +13,8 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.rules import Scope
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.model.rules import Scope
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
 from tests.core.sync.helpers import run_config, set_override
 from tests.core.sync.master import Master

@@ -11,7 +11,7 @@ from werkzeug.wrappers import Request, Response
 from configdb_sync.api import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import dumps
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.cleanup.removed_nodes import RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
 from tests.core.sync.helpers import remove_override, set_override

@@ -7,8 +7,8 @@ import yaml
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.overrides.derived_values import predict_forwarded_values
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.render.derived_values import predict_forwarded_values
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.sync.report.outcome import Report
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master

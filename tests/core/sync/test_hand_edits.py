@@ -9,7 +9,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.marker import Marker, replace_marker
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.sync.attribute.base_values import SourceDocument, derive_node_values
 from configdb_sync.core.sync.attribute.manual_edits import is_written_by_deployment
 from configdb_sync.core.sync.attribute.origin import Evidence

@@ -6,8 +6,8 @@ import pytest
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.rules import Scope
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rules import Scope
 from configdb_sync.core.sync.decide.unsafe_changes import find_excessive_loss
 from configdb_sync.core.sync.options import Accept, ChangeHandling
 from configdb_sync.core.sync.read.fingerprint import compute_files_digest

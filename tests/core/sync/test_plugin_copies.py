@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.overrides.ledger import Ledger, PluginCopy, compute_digest
-from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.ledger import Ledger, PluginCopy, compute_digest
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
 from configdb_sync.core.sync.options import Accept

@@ -6,7 +6,7 @@ import pytest
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.writer import OriginalText
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 from configdb_sync.core.sync.cleanup.purged_secrets import erase_secrets, purge_records
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_rule

@@ -10,7 +10,7 @@ from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.core.overrides.editor import OverrideEditor, WriteAccess
-from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.sync.cleanup.removed_nodes import ExistingNodes, RemovedNodeCleaner
 from configdb_sync.errors import BusyError, ConcurrentChangeError, SettingsError
 from configdb_sync.infrastructure.store.records import LOST_RECORD, delete_node_records

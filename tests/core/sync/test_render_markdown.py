@@ -11,7 +11,7 @@ from markdown_it.token import Token
 from configdb_sync import errors
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.cli.formats import format_json
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.formats import build_output, render_result

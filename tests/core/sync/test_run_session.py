@@ -8,7 +8,7 @@ import pytest
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.overrides.secrets import read_secret_fields
+from configdb_sync.core.overrides.model.secrets import read_secret_fields
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyCheck
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.options import Accept, RunOptions

@@ -9,7 +9,7 @@ from werkzeug import Response
 from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli import output
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import create_command_line
 from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.overrides.storage import RENDER_COMMENT
+from configdb_sync.core.overrides.store.storage import RENDER_COMMENT
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_url
 from tests.operations.status.conftest import HOSTILE_VALUES, SCRIPT, SOURCE, TENANT, StatusSite

@@ -51,7 +51,7 @@ def test_command_for_a_large_group_of_drifted_nodes_does_not_affect_other_nodes(
 @pytest.mark.slow
 def test_each_raw_override_shows_its_author(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """All three keys are in one document, and the first change has moved to the archive."""
-    monkeypatch.setattr("configdb_sync.core.overrides.rule_set.MAX_HISTORY", 2)
+    monkeypatch.setattr("configdb_sync.core.overrides.model.rule_set.MAX_HISTORY", 2)
     cli("sync", "--from", create_node_trees(tmp_path / "trees", "1"))
     for author, key in (("ann", "a"), ("bob", "b"), ("eve", "c")):
         with Workspace(cli.state, author=author) as workspace:

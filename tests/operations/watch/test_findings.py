@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.node_data import RawAddress
+from configdb_sync.core.overrides.render.node_data import RawAddress
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.overrides.tracking.states import KeyState, State
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.errors import (

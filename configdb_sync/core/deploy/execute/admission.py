@@ -1,7 +1,7 @@
 """Hold a change on all nodes when its rollout starts, and then free one batch at a time.
 
 Only the first step is essential for safety. If a later step fails or never runs, all nodes whose batch has not started
-keep their values. ``core.overrides.hold_editor`` lists the events.
+keep their values. ``core.overrides.plan.hold_editor`` lists the events.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -18,8 +18,8 @@ from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, find_likely_causes
 from configdb_sync.core.overrides.editor import HoldRequest
-from configdb_sync.core.overrides.failures import Failure
-from configdb_sync.core.overrides.hold_editor import HoldEditor, KeyDigests
+from configdb_sync.core.overrides.model.failures import Failure
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor, KeyDigests
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.errors import ConfigDBSyncError, UnsafeError
 

@@ -24,12 +24,12 @@ from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_outdated_daemons
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.desired_options import DesiredOption, list_desired_options
-from configdb_sync.core.overrides.option_validation import is_ignored
-from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option, is_same_option
+from configdb_sync.core.overrides.options.service_options import ServiceOption, is_known_option, is_same_option
+from configdb_sync.core.overrides.render.desired_options import DesiredOption, list_desired_options
+from configdb_sync.core.overrides.render.rendering import Rendering, render
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyDeployment, NodeKeys
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.core.overrides.validate.option_validation import is_ignored
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.transactions import Transaction

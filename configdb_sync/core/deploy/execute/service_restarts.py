@@ -22,8 +22,7 @@ from configdb_sync.core.deploy.prepare.file_checks import (
 )
 from configdb_sync.core.deploy.prepare.traffic_hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.overrides.option_validation import describe_unreached_daemons, is_ignored, list_planned_lines
-from configdb_sync.core.overrides.service_options import (
+from configdb_sync.core.overrides.options.service_options import (
     OptionTexts,
     ServiceOption,
     is_file_option,
@@ -31,6 +30,11 @@ from configdb_sync.core.overrides.service_options import (
     is_same_option,
 )
 from configdb_sync.core.overrides.tracking.states import Deployments, list_kept_options, list_untouched_options
+from configdb_sync.core.overrides.validate.option_validation import (
+    describe_unreached_daemons,
+    is_ignored,
+    list_planned_lines,
+)
 from configdb_sync.errors import NodeError, SettingsError, UnsafeError
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program, is_daemon
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery

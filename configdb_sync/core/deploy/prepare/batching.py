@@ -14,8 +14,8 @@ from configdb_sync.core.deploy.plan import Batch, BatchSize, ChangedKey, NodeCha
 from configdb_sync.core.deploy.prepare.service_starts import iter_started_daemons
 from configdb_sync.core.deploy.prepare.traffic_hazards import match_keys
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions, list_warnings
-from configdb_sync.core.overrides.holds import merge_failures
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.model.holds import merge_failures
+from configdb_sync.core.overrides.options.service_options import ServiceOption
 
 
 @dataclass

@@ -18,19 +18,25 @@ from configdb_sync.core.deploy.prepare import direct_or_tasks
 from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
 from configdb_sync.core.inventory.keys import get_value, overlaps_any
 from configdb_sync.core.inventory.nodes import Inventory, Node
-from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.desired_options import list_desired_options
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rule_readers import list_reading_tasks
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.service_options import (
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.options.service_options import (
     OptionTexts,
     ServiceOption,
     format_option_texts,
     is_known_option,
     list_options,
+)
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
+from configdb_sync.core.overrides.render.desired_options import list_desired_options
+from configdb_sync.core.overrides.render.node_data import Documents
+from configdb_sync.core.overrides.render.rendering import Rendering, render
+from configdb_sync.core.overrides.report.rule_readers import list_reading_tasks
+from configdb_sync.core.overrides.report.warnings import (
+    find_gap_warnings,
+    find_literal_key_warnings,
+    find_state_warnings,
+    find_undeclared_source_warnings,
 )
 from configdb_sync.core.overrides.tracking.pending import list_pending_keys
 from configdb_sync.core.overrides.tracking.states import (
@@ -42,12 +48,6 @@ from configdb_sync.core.overrides.tracking.states import (
 )
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker, predict_sync
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.overrides.warnings import (
-    find_gap_warnings,
-    find_literal_key_warnings,
-    find_state_warnings,
-    find_undeclared_source_warnings,
-)
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.fuel.nailgun.client import NailgunClient
 

@@ -15,14 +15,14 @@ from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import ChangedKey
-from configdb_sync.core.overrides.desired_options import DesiredOption
-from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.service_options import (
+from configdb_sync.core.overrides.options.service_options import (
     ServiceOption,
     find_missing_mapping,
     iter_option_leaves,
     parse_option,
 )
+from configdb_sync.core.overrides.render.desired_options import DesiredOption
+from configdb_sync.core.overrides.render.node_data import Documents
 from configdb_sync.core.overrides.tracking.task_effects import OPTIONS_TASK
 
 _FILTER_KEY = "configuration_options"

@@ -16,7 +16,7 @@ neutron-l3-agent        is stopped                         reads the value at it
 from collections.abc import Iterator, Mapping
 
 from configdb_sync.basics.common.wording import sanitize_line
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.service_options import ServiceOption
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.option_facts import OptionFacts
 from configdb_sync.fuel.nodes.service_files import Daemon, ServiceFile

@@ -16,14 +16,23 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.file_checks import list_outdated_daemons
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
-from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.option_validation import find_secret_options, list_planned_lines, mask_option_value
-from configdb_sync.core.overrides.rendering import Rendering, get_blocks
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.options.service_options import (
+    ServiceOption,
+    is_file_option,
+    iter_option_leaves,
+    parse_option,
+)
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering, get_blocks
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
+from configdb_sync.core.overrides.validate.option_validation import (
+    find_secret_options,
+    list_planned_lines,
+    mask_option_value,
+)
 from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, PlannedLines, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")

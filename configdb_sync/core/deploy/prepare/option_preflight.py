@@ -25,7 +25,7 @@ from configdb_sync.core.deploy.prepare.preflight_results import (
     list_option_queries,
     select_overridden,
 )
-from configdb_sync.core.overrides.option_warning_cache import update_name_problems
+from configdb_sync.core.overrides.validate.option_warning_cache import update_name_problems
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
 from configdb_sync.fuel.nodes.option_facts import OptionInspection, OptionQueries

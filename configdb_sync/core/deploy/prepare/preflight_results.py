@@ -14,15 +14,15 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_daemons, list_outdated_daemons
-from configdb_sync.core.overrides.cinder_backends import find_wrong_section
-from configdb_sync.core.overrides.option_validation import (
+from configdb_sync.core.overrides.options.cinder_backends import find_wrong_section
+from configdb_sync.core.overrides.options.service_options import OptionTexts, ServiceOption, is_same_option
+from configdb_sync.core.overrides.validate.option_validation import (
     collect_warnings,
     describe_rejection,
     describe_repeated_sections,
     is_ignored,
     list_planned_lines,
 )
-from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_same_option
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
 from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries

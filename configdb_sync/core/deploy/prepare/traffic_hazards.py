@@ -9,7 +9,7 @@ from functools import cache
 from typing import NamedTuple
 
 from configdb_sync.basics.hiera.option_files import OPTION_TYPE_GLOBS
-from configdb_sync.core.overrides.derived_values import DERIVED_KEYS
+from configdb_sync.core.overrides.render.derived_values import DERIVED_KEYS
 
 ROUTING_AGENTS = frozenset({"neutron-l3-agent", "neutron-dhcp-agent"})
 """Neutron agents whose network namespaces are deleted when Pacemaker stops them. A restart requires consent."""

@@ -9,7 +9,7 @@ from configdb_sync.basics.hiera.option_consumers import list_unaffected_programs
 from configdb_sync.core.deploy.clusters import list_peers
 from configdb_sync.core.deploy.plan import Batch, NodeChanges, RolloutPlan, SecretDigests
 from configdb_sync.core.deploy.prepare.traffic_hazards import HAZARDS, LOST_TRAFFIC, NETWORK_ROLES, match_keys
-from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
+from configdb_sync.core.overrides.render.derived_values import GLOBALS_TASK
 from configdb_sync.core.overrides.tracking.task_effects import is_watched_by_agent_tasks
 
 

@@ -19,9 +19,9 @@ from configdb_sync.basics.common.wording import (
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, ManualEdit, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
-from configdb_sync.core.overrides.failures import FailedValue
-from configdb_sync.core.overrides.literal_keys import is_path_like
-from configdb_sync.core.overrides.warnings import describe_failure
+from configdb_sync.core.overrides.model.failures import FailedValue
+from configdb_sync.core.overrides.report.warnings import describe_failure
+from configdb_sync.core.overrides.validate.literal_keys import is_path_like
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 
 _WIDTH = 80

@@ -25,9 +25,9 @@ from configdb_sync.core.deploy.report import (
     TransactionResult,
 )
 from configdb_sync.core.deploy.show.plan_text import render_failed_values, render_omissions, render_rollout_plan
-from configdb_sync.core.overrides.failures import FailedValue
-from configdb_sync.core.overrides.holds import NOT_HELD
-from configdb_sync.core.overrides.service_options import is_file_option
+from configdb_sync.core.overrides.model.failures import FailedValue
+from configdb_sync.core.overrides.model.holds import NOT_HELD
+from configdb_sync.core.overrides.options.service_options import is_file_option
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus

@@ -20,10 +20,10 @@ from datetime import datetime
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.history_entries import Change
-from configdb_sync.core.overrides.holds import format_removal_command
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import RawAddress
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.holds import format_removal_command
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.render.node_data import RawAddress
 
 
 def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]], now: datetime) -> list[Change]:

@@ -26,8 +26,8 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.show.revert_instructions import find_last_change
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.hold_editor import KeyDigests
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.plan.hold_editor import KeyDigests
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, TrackedNode, UnverifiedChange, UnverifiedKey
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import NodeError

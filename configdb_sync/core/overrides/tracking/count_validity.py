@@ -18,7 +18,7 @@ import msgspec
 from configdb_sync.basics.common.jsonvalues import DamagedValueError, compress_json, decompress_json
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import Revision
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 
 

@@ -19,13 +19,13 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decomp
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, overlaps_any
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.failures import FailedChange
-from configdb_sync.core.overrides.holds import Copies
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.rendering import Rendering, render, render_overrides
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import ALL_NODES, Override, Rule
+from configdb_sync.core.overrides.model.failures import FailedChange
+from configdb_sync.core.overrides.model.holds import Copies
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Override, Rule
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering, render, render_overrides
 from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyDeployment, TrackedNode
 

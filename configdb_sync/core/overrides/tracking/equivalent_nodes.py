@@ -17,11 +17,11 @@ from configdb_sync.basics.common.jsonvalues import Json, Serializable, is_json_e
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
-from configdb_sync.core.overrides.derived_values import iter_results
-from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.ledger import CopiedValue, KeyDigest, compute_digest
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.render.derived_values import iter_results
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawOverride
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.states import InputDigest, TrackedNode
 
 _OPTION_KEYS = ((CONFIGURATION_KEY,), ("configuration_options",))

@@ -12,11 +12,11 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_va
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.node_services import is_service_missing
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.options.node_services import is_service_missing
+from configdb_sync.core.overrides.options.service_options import ServiceOption, list_options, strip_ensure_present
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.pending import forecast_expiries, list_pending_keys, locate_pending_keys
 from configdb_sync.core.overrides.tracking.states import (

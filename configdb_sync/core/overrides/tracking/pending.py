@@ -13,10 +13,16 @@ from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_prefix
-from configdb_sync.core.overrides.ledger import KeyDigest, compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks, render
-from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.model.ledger import KeyDigest, compute_digest
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import (
+    NEW_KEY_SOURCE,
+    Rendering,
+    find_target_sources,
+    get_blocks,
+    render,
+)
 from configdb_sync.core.overrides.tracking.states import (
     NOT_WRITTEN,
     DeploymentState,

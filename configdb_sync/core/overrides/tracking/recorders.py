@@ -15,7 +15,7 @@ from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.deployed_overrides import OverrideVersion, list_versions
 from configdb_sync.core.overrides.tracking.fuel_history import (

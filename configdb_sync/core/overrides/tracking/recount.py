@@ -8,7 +8,7 @@ from typing import Protocol
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.nodes import Inventory
-from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.pending import forecast_expiries

@@ -15,10 +15,10 @@ import msgspec
 from msgspec.structs import replace
 
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.overrides.ledger import KeyDigest
-from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
+from configdb_sync.core.overrides.model.ledger import KeyDigest
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.options.service_options import ServiceOption, is_known_option
+from configdb_sync.core.overrides.render.node_data import RawAddress
 
 NO_OVERRIDE = ""
 """The placeholder digest for a key that has no override in the node's files."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.options.service_options import ServiceOption
 
 AGENT_TASKS = ("openstack-network-agents-l3", "primary-openstack-network-agents-l3")
 """In Fuel 9.2 and later, these tasks restart Neutron's agents if ``neutron.conf`` has changed since they last ran."""

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.overrides.ledger import KeyDigest
-from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.model.ledger import KeyDigest
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.deployed_overrides import decode_versions, select_needed

@@ -8,9 +8,9 @@ from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document, is_js
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.keys import get_value
-from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.rule_set import RuleSet
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.sync.attribute.base_values import (
     NodeValues,
     SourceDocument,

@@ -28,7 +28,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
 from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
-from configdb_sync.core.overrides.ledger import Ledger, compute_digest
+from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import (

@@ -29,9 +29,9 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, iter_leaves
-from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf, replace_leaves

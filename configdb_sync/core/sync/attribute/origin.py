@@ -29,7 +29,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsen
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves
-from configdb_sync.core.overrides.derived_values import contains_copy, list_input_keys
+from configdb_sync.core.overrides.render.derived_values import contains_copy, list_input_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf, iter_written_leaves
 from configdb_sync.infrastructure.store.records import OverriddenKey
 

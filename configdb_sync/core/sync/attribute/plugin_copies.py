@@ -28,11 +28,11 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsen
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import BASE_SOURCES, is_caller_specific, is_plugin_file
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
-from configdb_sync.core.overrides.derived_values import GLOBALS, predict_forwarded_values
-from configdb_sync.core.overrides.ledger import CopiedValue, PluginCopy, compute_digest
-from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.service_options import PRESENT, is_ensure_key
+from configdb_sync.core.overrides.model.ledger import CopiedValue, PluginCopy, compute_digest
+from configdb_sync.core.overrides.options.service_options import PRESENT, is_ensure_key
+from configdb_sync.core.overrides.render.derived_values import GLOBALS, predict_forwarded_values
+from configdb_sync.core.overrides.render.node_data import Documents
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.sync.attribute.base_values import NodeValues, compute_values_digest
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
 from configdb_sync.core.sync.options import Accept

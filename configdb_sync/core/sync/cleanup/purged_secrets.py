@@ -18,8 +18,8 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.storage import load_inventory
-from configdb_sync.core.overrides.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record, update_records
 

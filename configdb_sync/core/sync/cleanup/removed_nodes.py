@@ -20,10 +20,10 @@ from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
 from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.core.inventory.storage import remove_from_index
-from configdb_sync.core.overrides.conversion import parse_ledger
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.store.conversion import parse_ledger
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION
 from configdb_sync.infrastructure.store.database import Database

@@ -10,7 +10,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_plugin_file
 from configdb_sync.core.inventory.keys import is_overlapping
-from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
 from configdb_sync.core.sync.decide.decision import Decision, decide_document

@@ -3,7 +3,7 @@
 import re
 
 from configdb_sync.basics.hiera.marker import read_marker
-from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 

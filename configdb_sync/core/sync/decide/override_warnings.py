@@ -7,12 +7,10 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
-from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.overrides.tracking.pending import find_pending_sources
-from configdb_sync.core.overrides.warnings import (
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
+from configdb_sync.core.overrides.render.rendering import Rendering
+from configdb_sync.core.overrides.report.warnings import (
     OverrideWarning,
     WarningKind,
     advise_forgetting,
@@ -26,6 +24,8 @@ from configdb_sync.core.overrides.warnings import (
     find_stale_value_warnings,
     find_state_warnings,
 )
+from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.node import OpenNode

@@ -9,7 +9,7 @@ from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.manual_edits import (
     build_unrestored_error,

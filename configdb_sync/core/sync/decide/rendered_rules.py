@@ -11,14 +11,18 @@ from configdb_sync.basics.hiera.data_sources import SUFFIX
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.derived_values import GLOBALS, find_values_copied_to_globals, is_read_by_globals_task
-from configdb_sync.core.overrides.ledger import CopiedValue, HeldBackValue, Ledger
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.node_services import find_missing_types
-from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.warnings import find_changed_lists, find_held_back_values
+from configdb_sync.core.overrides.model.ledger import CopiedValue, HeldBackValue, Ledger
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.options.node_services import find_missing_types
+from configdb_sync.core.overrides.render.derived_values import (
+    GLOBALS,
+    find_values_copied_to_globals,
+    is_read_by_globals_task,
+)
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering, render
+from configdb_sync.core.overrides.report.warnings import find_changed_lists, find_held_back_values
 from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes

@@ -10,12 +10,12 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import select_active_rules
-from configdb_sync.core.overrides.secrets import build_masker
-from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import select_active_rules
+from configdb_sync.core.overrides.model.secrets import build_masker
+from configdb_sync.core.overrides.render.rendering import Rendering, render
+from configdb_sync.core.overrides.store.storage import OverrideStorage, check_rules_exist
 
 
 class RunRules:

@@ -10,7 +10,7 @@ from configdb_sync.basics.common.names import HIERARCHY_KEY, LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.configdb.client.model import Etags
-from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.sync.read.configdb_environment import LevelDocuments, RemoteEnvironment
 from configdb_sync.core.sync.read.fingerprint import compute_state_digest
 from configdb_sync.errors import StaleResponseError

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import is_plugin_file
-from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import TaskRun, TaskStatus, Transaction

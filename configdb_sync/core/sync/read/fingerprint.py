@@ -23,7 +23,7 @@ from configdb_sync.basics.common.jsonvalues import (
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.configdb.client.model import Etags
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
 _CHANGE_WARNINGS = frozenset(

@@ -14,8 +14,8 @@ from configdb_sync.basics.hiera.data_source_config import list_data_sources
 from configdb_sync.basics.hiera.data_sources import DataSource
 from configdb_sync.basics.hiera.layouts import Layout, NodeFacts, extract_facts, would_change_layout
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.read.context import RunInputs
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, NodeError, NodeFileError

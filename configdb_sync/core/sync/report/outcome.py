@@ -8,10 +8,10 @@ from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeySources
-from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint
 from configdb_sync.errors import (

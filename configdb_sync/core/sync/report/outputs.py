@@ -9,8 +9,8 @@ from msgspec import UNSET, Struct, UnsetType
 
 from configdb_sync.basics.common.hints import add_environment_to_fields
 from configdb_sync.basics.hiera.keys import KeyedOutput
-from configdb_sync.core.overrides.rules import Provenance
-from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.overrides.model.rules import Provenance
+from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report, get_plan_exit_code

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable, Sequence
 
 from configdb_sync.basics.common.wording import format_count, group_by_line, sanitize_line
 from configdb_sync.basics.hiera.keys import format_printable_key
-from configdb_sync.core.overrides.service_options import describe_ensure_change
-from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.overrides.options.service_options import describe_ensure_change
+from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, NodePlan
 

@@ -18,11 +18,11 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress, Etags
-from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
+from configdb_sync.core.overrides.render.node_data import Documents
+from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.observations import (
     NodeObservation,

@@ -16,7 +16,7 @@ from configdb_sync.basics.hiera.writer import (
     render_new_file,
     rewrite_document,
 )
-from configdb_sync.core.overrides.rendering import Rendering, find_base_source, get_blocks
+from configdb_sync.core.overrides.render.rendering import Rendering, find_base_source, get_blocks
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision, get_keys_overridden_after_write
 from configdb_sync.core.sync.plan import FileAction

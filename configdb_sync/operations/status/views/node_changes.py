@@ -13,10 +13,10 @@ from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.rule_set import RuleSet
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.storage import RENDER_COMMENT
+from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.store.storage import RENDER_COMMENT
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.queries import list_version_changes
 from configdb_sync.operations.status.views.documents import KeyChangeItem, build_version_item

@@ -8,7 +8,7 @@ import msgspec
 
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.infrastructure.store.sync_states import NodeRow

@@ -11,9 +11,9 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client.model import OVERRIDES
-from configdb_sync.core.overrides.history_entries import Change
-from configdb_sync.core.overrides.results import OverrideOutput, OverrideStatus
-from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.report.results import OverrideOutput, OverrideStatus
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate

@@ -1,0 +1,185 @@
+"""The entries in the history of an environment's overrides."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Annotated, Literal
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.rules import Rule, Scope, Timestamp
+
+MAX_HISTORY = 30
+"""The number of changes in the rules document, which are kept with their values and can be undone."""
+
+
+MAX_KEPT_CHANGES = 1000
+"""The number of changes that are kept without their values. See the ``archive`` module.
+
+Neither number is configurable, because all masters and users share the history.
+"""
+
+
+type BlockID = tuple[str, LevelPath, str, str]
+"""A block's data source, its levels, the kind of its document, and its key."""
+
+
+@dataclass(frozen=True)
+class BlockChange:
+    """A direct change to one top-level key in a ConfigDB document.
+
+    Attributes:
+        kind: ``values`` or ``overrides``.
+        before, after: The digests of the old and new block, from ``compute_digest``. They are used to find the blocks
+            in the document's stored versions. A rendered block is recorded as absent.
+    """
+
+    data_source: str
+    levels: LevelPath
+    kind: str
+    key: str
+    before: str = field(repr=False)
+    after: str = field(repr=False)
+
+    def __str__(self) -> str:
+        return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {format_level_path(self.levels)}"
+
+    @property
+    def id(self) -> BlockID:
+        """The tuple that identifies the block: its data source, levels, document kind and key."""
+        return self.data_source, self.levels, self.kind, self.key
+
+
+@dataclass(frozen=True, kw_only=True)
+class Change:
+    """A history entry, which records how one command changed the rules.
+
+    A modified rule appears in both ``removed`` and ``added``. This includes a rule that changed only its owner (the
+    overrides file in ``manager``). Code that reports or undoes changes should call ``without_takeovers`` to exclude
+    such rules.
+
+    Attributes:
+        revision: The revision of the rules that the change created.
+        action: The operation, such as ``set`` or ``apply``.
+        blocks: The command's changes to values and raw overrides.
+    """
+
+    revision: int
+    action: str
+    author: str
+    time: Timestamp
+    reason: str | None = None
+    removed: tuple[Rule, ...] = ()
+    added: tuple[Rule, ...] = ()
+    blocks: tuple[BlockChange, ...] = ()
+
+    @property
+    def changed_rules(self) -> Sequence[Rule | ArchivedRule]:
+        """The rules that the change set, followed by the rules that it removed."""
+        return (*self.added, *self.removed)
+
+    @property
+    def keys(self) -> list[KeyPath]:
+        """The keys of the changed rules, and the top-level keys of the changed values and raw overrides."""
+        keys = [*(rule.key for rule in self.changed_rules), *((block.key,) for block in self.blocks)]
+        return list(dict.fromkeys(keys))
+
+    @property
+    def removed_keys(self) -> set[KeyPath]:
+        """The ``keys`` for which the change only removed rules, values or raw overrides."""
+        set_keys = {(block.key,) for block in self.blocks if block.after != compute_digest(ABSENT)}
+        return set(self.keys) - set_keys - {rule.key for rule in self._set_rules}
+
+    @property
+    def _set_rules(self) -> Sequence[Rule | ArchivedRule]:
+        return self.added
+
+    def affects(self, rule: Rule) -> bool:
+        """Return whether the change set or removed a rule with the same scope and key as ``rule``."""
+        return any((changed.scope, changed.key) == (rule.scope, rule.key) for changed in self.changed_rules)
+
+    def concerns(self, key: KeyPath) -> bool:
+        """Return whether the change concerns a key, one of its parents or a key inside it.
+
+        A service option includes its ``ensure`` and ``secret`` parameters.
+        """
+        path = key[:-1] if get_option_title(key) else key
+        return any(is_overlapping(changed_key, path) for changed_key in self.keys)
+
+    @cached_property
+    def takeovers(self) -> Mapping[Rule, Rule]:
+        """The rules that changed only their owner (an overrides file), as a mapping from old rule to new rule."""
+        added_by_id = {rule.id: rule for rule in self.added}
+        return {old: new for old in self.removed if (new := added_by_id.get(old.id)) and new.takes_over(old)}
+
+    def without_takeovers(self) -> Change:
+        """Return a copy of the entry without the rules that changed only their owner (an overrides file)."""
+        kept_ids = {rule.id for rule in self.takeovers}
+        return replace(
+            self,
+            removed=tuple(rule for rule in self.removed if rule.id not in kept_ids),
+            added=tuple(rule for rule in self.added if rule.id not in kept_ids),
+        )
+
+
+@dataclass(frozen=True)
+class ArchivedRule:
+    """A rule that an old change set or removed, without its value. See ``Rule`` for the attributes."""
+
+    scope: Scope
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+    data_source: str | None
+    reason: str | None
+    manager: str | None
+    action: Literal["set", "unset"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ArchivedChange(Change):
+    """A history entry that is too old to be undone.
+
+    The values of its rules are no longer kept, so ``rules`` replaces ``added`` and ``removed``, which are empty.
+    """
+
+    rules: tuple[ArchivedRule, ...] = ()
+
+    @classmethod
+    def from_change(cls, change: Change) -> ArchivedChange:
+        """Return the part of a change that is archived. A modified rule is listed only as set."""
+        added_targets = {(rule.id, rule.data_source) for rule in change.added}
+        rules = [
+            ArchivedRule(rule.scope, rule.key, rule.data_source, rule.reason, rule.manager, "set")
+            for rule in change.added
+        ]
+        rules += [
+            ArchivedRule(rule.scope, rule.key, rule.data_source, None, rule.manager, "unset")
+            for rule in change.removed
+            if (rule.id, rule.data_source) not in added_targets
+        ]
+        return cls(
+            revision=change.revision,
+            action=change.action,
+            author=change.author,
+            time=change.time,
+            reason=change.reason,
+            blocks=change.blocks,
+            rules=tuple(rules),
+        )
+
+    @property
+    def changed_rules(self) -> Sequence[Rule | ArchivedRule]:
+        """The rules that the change set, followed by the rules that it removed."""
+        return self.rules
+
+    @property
+    def _set_rules(self) -> Sequence[Rule | ArchivedRule]:
+        return [rule for rule in self.rules if rule.action == "set"]
+
+
+FAILURE_ACTION = "failure"
+"""The action of the history entry that records a failure."""

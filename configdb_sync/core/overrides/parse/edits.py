@@ -1,0 +1,94 @@
+"""Compute the new list of rules for the set, move and unset operations. This module performs no I/O."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.suggestions import suggest_names
+from configdb_sync.basics.common.wording import format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.inventory.selection import Names, parse_names
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.validate.validation import Proposal, RuleConflictError
+from configdb_sync.errors import SettingsError
+
+
+class NoSuchRuleError(SettingsError):
+    """The rule to remove does not exist."""
+
+
+def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Proposal]:
+    """Add the proposed rules, and remove the existing rules that they replace."""
+    remaining_rules = [
+        rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)
+    ]
+    return [*remaining_rules, *proposals]
+
+
+def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rule]:
+    """Move the rules from one scope to another, keeping their metadata.
+
+    Raises:
+        NoSuchRuleError: ``old_scope`` has no rules.
+        RuleConflictError: A moved rule would replace a different rule in ``new_scope``.
+    """
+    moved_rules = [replace(rule, scope=new_scope) for rule in current.rules if rule.scope == old_scope]
+    if not moved_rules:
+        raise NoSuchRuleError(f"{old_scope} has no rules to move", hint="see `configdb-sync override list`")
+    rules_by_id = {rule.id: rule for rule in current.rules if rule.scope != old_scope}
+    for rule in moved_rules:
+        existing_rule = rules_by_id.setdefault(rule.id, rule)
+        has_same_source_and_expiry = (existing_rule.data_source, existing_rule.expires_at) == (
+            rule.data_source,
+            rule.expires_at,
+        )
+        if not has_same_source_and_expiry or not is_json_equal(existing_rule.target, rule.target):
+            raise RuleConflictError(
+                f"cannot move the rules, because {existing_rule} differs from the rule for {old_scope}",
+                hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
+            )
+    return list(rules_by_id.values())
+
+
+def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:
+    """Remove the rules for these scopes and keys. Raises ``NoSuchRuleError`` if a key has no matching rule."""
+    existing_keys = {rule.key for rule in current.rules if rule.scope in scopes}
+    for key in keys:
+        if key not in existing_keys:
+            overlapping_rules = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
+            hint_prefix = (
+                f"there is {overlapping_rules}; "
+                if overlapping_rules
+                else suggest_names(format_key(key), map(format_key, existing_keys))
+            )
+            if other_scopes := dict.fromkeys(rule.scope for rule in current.rules if rule.key == key):
+                hint_prefix += f"give {' or '.join(map(_format_selector, other_scopes))}; "
+            elif key == ("*",):
+                hint_prefix = "to remove all overrides, see `configdb-sync override clear --dry-run`; "
+            raise NoSuchRuleError(
+                f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
+                hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
+            )
+    # Also remove the option's `secret` parameter. Otherwise the option would remain in Hiera, and its value would
+    # remain in the service's configuration file.
+    unset_keys = {*keys, *((*key[:-1], "secret") for key in keys if get_option_title(key))}
+    return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in unset_keys]
+
+
+def _format_selector(scope: Scope) -> str:
+    return "`all_nodes`" if scope.kind == "all" else f"`{scope.kind}={scope.name}`"
+
+
+def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
+    """Return the distinct scopes. Raises ``SettingsError`` unless exactly one of the three selectors is given."""
+    if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
+        raise SettingsError("an override needs exactly one kind of scope", hint="give `node`, `role` or `all_nodes`")
+    is_all_a_name = any(known.has_name("all") or known.has_role("all") for known in inventory.nodes)
+    if "all" in (*parse_names(node, "node"), *parse_names(role, "role")) and not is_all_a_name:
+        raise SettingsError("there is no node or role 'all'", hint="for all nodes, give `all_nodes` instead")
+    scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
+    scopes += [Scope("role", name) for name in parse_names(role, "role")]
+    return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))

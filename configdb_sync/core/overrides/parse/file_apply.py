@@ -1,0 +1,274 @@
+"""Read, validate and apply an overrides file, and resolve its file and variable references."""
+
+import os
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from pathlib import Path
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json
+from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.private_files import read_text_file
+from configdb_sync.basics.common.yaml_input import load_yaml_as_strings
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
+from configdb_sync.core.inventory.selection import Names
+from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.model.expiry import parse_expiry
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.options.openstack_config import list_superseded_keys
+from configdb_sync.core.overrides.options.service_options import restore_spelling
+from configdb_sync.core.overrides.parse.edits import resolve_scopes
+from configdb_sync.core.overrides.parse.file import (
+    Entry,
+    OverridesFile,
+    Reference,
+    add_location_to_errors,
+    decode_value,
+    get_copied_fields,
+    parse_file,
+)
+from configdb_sync.core.overrides.parse.file_edit import FileEdit
+from configdb_sync.core.overrides.report.results import ApplyResult
+from configdb_sync.core.overrides.validate.validation import (
+    InvalidRuleError,
+    Proposal,
+    check_reason,
+    check_target,
+    check_value,
+)
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.errors import SettingsError
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApplyOptions:
+    """How to apply an overrides file. See ``Overrides.apply`` for the attributes that are not listed here.
+
+    Attributes:
+        replace_damaged: Replace the rules document if it is damaged, which discards the rules of all other owners.
+        strict_ownership: Require ``force`` to take over or cover another owner's rule, even with the same value.
+        check: Called with the rules that the file currently manages. It may raise an exception to reject the change.
+        resolved_values: A cache of each entry's value by entry index. It is needed because a dry run precedes the real
+            change, and a referenced file may be a pipe that can only be read once.
+    """
+
+    node: Names | None = None
+    role: Names | None = None
+    all_nodes: bool = False
+    prune: bool = False
+    force: bool = False
+    reason: str | None = None
+    new_key: bool = False
+    new_node: bool = False
+    change_type: bool = False
+    replace_damaged: bool = False
+    strict_ownership: bool = False
+    check: Callable[[Sequence[Rule]], None] = lambda _rules: None
+    resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
+
+
+def read_overrides_file(path: Path) -> OverridesFile:
+    """Read and parse an overrides file. Raises ``SettingsError``."""
+    return parse_file(read_text_file(path, "the overrides file", "check the path"), path)
+
+
+def check_overrides_file(file: OverridesFile) -> None:
+    """Validate the entries without contacting ConfigDB or reading referenced values. Raises ``SettingsError``."""
+    indexes_by_id: dict[tuple[object, ...], int] = {}
+    for index, entry in enumerate(file.content.overrides):
+        with add_location_to_errors(file.path, index):
+            key = parse_key(entry.key)
+            expires_at = None if entry.until is None else parse_expiry(entry.until)
+            check_reason(get_copied_fields(entry)["reason"])
+            if entry.remove:
+                check_target(key, ABSENT)
+            elif not isinstance(value := decode_value(entry.value), Reference):
+                value = restore_spelling(key, value, file.spellings.get(index))
+                check_value(key, value, sensitive=entry.sensitive)
+                check_target(key, value)
+            first_index = indexes_by_id.setdefault((entry.role, str(entry.node), key, expires_at), index)
+            if first_index != index:
+                raise InvalidRuleError(
+                    f"it has the same key and scope as entry {first_index + 1}", hint="remove one of the two entries"
+                )
+
+
+def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
+    """Set the rules of a file in one change; see ``Overrides.apply``."""
+    file_edit, expired_keys = _build_file_edit(editor, file, options)
+    old_rule_set = NO_RULES
+
+    def apply_to_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
+        nonlocal old_rule_set
+        old_rule_set = rule_set
+        options.check([rule for rule in rule_set.rules if rule.manager == file.content.name])
+        return file_edit.apply(rule_set, prune=options.prune)
+
+    def check_takeovers(change: Change) -> None:
+        if not options.force:
+            file_edit.check_takeovers(old_rule_set, change, is_strict=options.strict_ownership)
+
+    raw_addresses = editor.storage.list_raw_addresses(editor.inventory) if file.content.complete else ()
+    request = ChangeRequest("apply", apply_to_rules, options.reason, check_takeovers, options.replace_damaged)
+    result = editor.change(request)
+    undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
+    unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
+    if file.is_openstack_config:
+        # openstack-config files are cumulative, so a rule that is missing from one file is not a difference.
+        undeclared_rules, unmanaged_rules = (), ()
+    has_other_rules = any(not rule.is_expired(editor.now) for rule in (*undeclared_rules, *unmanaged_rules))
+    is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
+    return ApplyResult(
+        **vars(result),
+        taken_over=file_edit.find_taken_over(result.change) if result.change else (),
+        undeclared=undeclared_rules,
+        expired_keys=expired_keys,
+        unmanaged=unmanaged_rules,
+        raw=tuple(raw_addresses),
+        left_out=tuple(map(result.masker.mask_path, file.left_out)),
+        has_differences=is_changed or (file.content.complete and has_other_rules),
+    )
+
+
+def _build_file_edit(
+    editor: OverrideEditor, file: OverridesFile, options: ApplyOptions
+) -> tuple[FileEdit, tuple[KeyPath, ...]]:
+    """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
+    scopes = _resolve_file_scopes(editor, file, options)
+    proposals, expiry_by_rule_id, expired_keys = [], {}, []
+    for index, entry in enumerate(file.content.overrides):
+        with add_location_to_errors(file.path, index):
+            key = parse_key(entry.key)
+            expires_at = None if entry.until is None else parse_expiry(entry.until)
+            if expires_at and expires_at <= editor.now:
+                expired_keys.append(key)
+                # The node or secret that an expired entry refers to may no longer exist.
+                with suppress(UnknownNodeError, AmbiguousNodeError):
+                    is_temporary = True
+                    expiry_by_rule_id[_resolve_scope(editor, entry), key, is_temporary] = expires_at
+                continue
+            proposals.append(_build_proposal(editor, file, index, options, key=key, expires_at=expires_at))
+
+    superseded_ids = set()
+    if scopes:
+        # An openstack-config file does not specify nodes, so repeat each entry for every scope from the caller.
+        proposals = [replace(item, rule=replace(item.rule, scope=scope)) for scope in scopes for item in proposals]
+        superseded_ids = {
+            replace(item.rule, key=key).id for item in proposals for key in list_superseded_keys(item.rule.key)
+        }
+    return FileEdit(file.content.name, proposals, expiry_by_rule_id, editor.now, superseded_ids), tuple(expired_keys)
+
+
+def _build_proposal(
+    editor: OverrideEditor,
+    file: OverridesFile,
+    index: int,
+    options: ApplyOptions,
+    *,
+    key: KeyPath,
+    expires_at: datetime | None,
+) -> Proposal:
+    """Return the proposed rule for the entry at ``index``. Checks can be disabled by the entry or by ``options``."""
+    entry = file.content.overrides[index]
+    if index not in options.resolved_values:
+        options.resolved_values[index] = _resolve_value(file, index, key)
+    value, sensitive = options.resolved_values[index]
+    rule = Rule(
+        scope=_resolve_scope(editor, entry),
+        key=key,
+        value=value,
+        remove=entry.remove,
+        author=editor.author,
+        created_at=editor.now,
+        expires_at=expires_at,
+        manager=file.content.name,
+        sensitive=sensitive,
+        **get_copied_fields(entry),
+    )
+    return Proposal(
+        rule,
+        file.spellings.get(index),
+        new_key=entry.new_key or options.new_key,
+        new_node=entry.new_node or options.new_node,
+        change_type=entry.change_type or options.change_type,
+    )
+
+
+def _resolve_file_scopes(view: OverrideView, file: OverridesFile, options: ApplyOptions) -> list[Scope]:
+    """Return the scopes that the caller selected for an openstack-config file. Raises ``SettingsError``.
+
+    The list is empty for an overrides file, because its entries specify their scopes.
+    """
+    has_scope = options.all_nodes or options.node is not None or options.role is not None
+    if not file.is_openstack_config:
+        if has_scope:
+            raise SettingsError(
+                "you cannot select nodes, because the entries of an overrides file have their own scopes",
+                hint="leave out `node`, `role` and `all_nodes`",
+            )
+        return []
+    if not has_scope:
+        raise SettingsError(
+            "an openstack-config file does not say which nodes it is for", hint="give `node`, `role` or `all_nodes`"
+        )
+    if options.prune:
+        raise SettingsError(
+            "an openstack-config file has no unique name, so `prune` could remove the rules of another file",
+            hint="leave out `prune`, and unset the rules that you no longer want",
+        )
+    return resolve_scopes(view.inventory, options.node, options.role, all_nodes=options.all_nodes)
+
+
+def _resolve_scope(view: OverrideView, entry: Entry) -> Scope:
+    (scope,) = resolve_scopes(view.inventory, entry.node, entry.role, all_nodes=entry.all)
+    return scope
+
+
+def _resolve_value(file: OverridesFile, index: int, key: KeyPath) -> tuple[Json, bool]:
+    """Return the checked value of the entry at ``index``, and whether it is sensitive."""
+    entry, spelling = file.content.overrides[index], file.spellings.get(index)
+    value = None if entry.remove else decode_value(entry.value)
+    sensitive = entry.sensitive
+    if isinstance(value, Reference):
+        if not file.is_local:
+            raise InvalidRuleError(
+                f"the value of {format_key(key)} refers to a file or variable, which the server never reads",
+                hint='send the value itself, or write {"literal": ...} for an ordinary mapping',
+            )
+        directory = file.path.parent if file.path else Path()
+        value, spelling = _read_reference(value, directory, private=sensitive or is_secret_path(key))
+        sensitive = True
+    value = restore_spelling(key, value, spelling)
+    check_value(key, value, sensitive=sensitive)
+    return value, sensitive
+
+
+def _read_reference(reference: Reference, directory: Path, *, private: bool) -> tuple[Json, Json]:
+    """Read a value from a referenced file or environment variable. Raises ``SettingsError``.
+
+    Returns:
+        The parsed value, and the same value with its scalars exactly as written. The second item is None unless the
+            reference has the type ``yaml``.
+    """
+    typed.check_storable_strings([reference.file, reference.env])
+    if reference.file:
+        hint = "relative paths are resolved from the directory of the overrides file"
+        text = read_text_file(directory / reference.file, "the value file", hint, private=private)
+        text = text.removesuffix("\n").removesuffix("\r")
+    elif reference.env in os.environ:
+        text = os.environ[reference.env]
+    else:
+        raise InvalidRuleError(f"{reference} is not set", hint="set the variable to the override's value")
+    if not text.strip():
+        raise InvalidRuleError(f"{reference} is empty", hint="store the override's value there")
+    try:
+        value = typed.parse_value(text, reference.type, str(reference))
+    except SettingsError as error:
+        raise InvalidRuleError(error.message, hint="correct the value, or the `type` of the reference") from None
+    return value, load_yaml_as_strings(text) if reference.type == "yaml" else None

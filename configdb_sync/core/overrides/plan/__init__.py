@@ -1,0 +1,1 @@
+"""Step 3: compute the new rules and holds, and their effect on the nodes, without storing anything."""

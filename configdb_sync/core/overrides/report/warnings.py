@@ -1,0 +1,444 @@
+"""Warnings about a node's overrides.
+
+The warnings appear in the output of plans, syncs, the watcher and the override commands.
+"""
+
+import shlex
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from enum import StrEnum
+from itertools import product
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.common.wording import format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.basics.hiera.layers import BASE_SOURCES
+from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.failures import FailedValue
+from configdb_sync.core.overrides.model.holds import FAILURE_HINT, UNFINISHED_HINT, describe_unstoppable
+from configdb_sync.core.overrides.model.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.options.service_options import iter_option_parameters
+from configdb_sync.core.overrides.render.derived_values import (
+    DERIVED_KEYS,
+    GLOBALS,
+    find_stale_copies,
+    is_read_by_globals_task,
+    list_other_names,
+    select_affected_patterns,
+)
+from configdb_sync.core.overrides.render.desired_options import find_blocking_entries, list_desired_options
+from configdb_sync.core.overrides.render.hidden_results import find_hidden_results
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawOverride
+from configdb_sync.core.overrides.render.rendering import Rendering, get_block_value, is_for_missing_service
+from configdb_sync.core.overrides.report.effects import compute_state, find_hidden_list_sources
+from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
+from configdb_sync.core.overrides.validate.literal_keys import describe_literal_keys
+
+CHANGED_LIST_HINT = (
+    "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
+    " new value or reason"
+)
+_GLOBALS_HINT = "on the Fuel master, the deploy command runs this task for you"
+
+
+class WarningKind(StrEnum):
+    """The subject of a warning."""
+
+    BLOCKED = "blocked"
+    UNFINISHED = "unfinished"
+    FAILED = "failed"
+    SHADOWED = "shadowed"
+    MAYBE_SHADOWED = "maybe-shadowed"
+    EXPIRED = "expired"
+    EDITED = "edited"
+    HELD_BACK = "held-back"
+    GLOBALS_INPUT = "globals-input"
+    GLOBALS_STALE = "globals-stale"
+    OTHER_NAME = "other-name"
+    NO_READER = "no-reader"
+    LATE_WRITER = "late-writer"
+    NO_SERVICE = "no-service"
+    PARTIAL_MAPPING = "partial-mapping"
+    OPTION_FILE = "option-file"
+    OPTION_HIDDEN = "option-hidden"
+    OPTION_NAME = "option-name"
+    OPTION_UNCHECKED = "option-unchecked"
+    OPTION_VALUE = "option-value"
+    ORPHANED = "orphaned"
+    ROLE_MISMATCH = "role-mismatch"
+    INTERPOLATED = "interpolated"
+    LITERAL_KEY = "literal-key"
+    DROPPED = "dropped"
+    FROZEN = "frozen"
+    OVERWRITTEN = "overwritten"
+    NO_EFFECT = "no-effect"
+    PLACEHOLDER = "placeholder"
+    LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
+
+
+@dataclass(frozen=True)
+class OverrideWarning:
+    """A potential problem with an override. The message may contain keys, but never values.
+
+    Attributes:
+        scope: The rule's scope or the raw override's levels, if the warning is about the state of an override.
+        data_source: The only data source that the warning concerns, if any.
+    """
+
+    kind: WarningKind
+    key: KeyPath
+    message: str
+    scope: Scope | LevelPath = ()
+    data_source: str | None = None
+
+
+def find_state_warnings(
+    rendering: Rendering, overrides: Iterable[Rule | RawOverride] | None = None
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each blocked or shadowed override. By default, all of the node's overrides are checked.
+
+    Two cases produce no warning here:
+
+    - A rule is shadowed by a more specific rule, such as a role's rule by a node's rule. This is normal.
+    - An override is held because its rollout failed or did not finish. ``find_hold_warnings`` reports it.
+    """
+    if overrides is None:
+        overrides = [*rendering.rules, *rendering.data.raw]
+        yield from find_blocking_entry_warnings(rendering)
+    for override in overrides:
+        node_state = compute_state(rendering, override)
+        if not node_state.is_problem or node_state.is_held:
+            continue
+        kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
+        if isinstance(override, Rule):
+            message = f"{override} is {node_state}"
+            yield OverrideWarning(kind, override.key, message, override.scope, override.data_source)
+        else:
+            source, levels, key = override.address
+            subject = f"the raw override of {format_key([key])} {override.address.location}"
+            yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+
+
+def advise_forgetting(node_name: str) -> str:
+    """Return the hint for deleting the overrides of a node that no longer exists."""
+    node = shlex.quote(node_name)
+    return f"delete its overrides with `configdb-sync node forget --node {node} --delete --remove-overrides`"
+
+
+def describe_change(key: KeyPath) -> str:
+    """Return the phrase ``the change of KEY`` for a warning. The value is omitted, because warnings are logged."""
+    return f"the change of {format_key(key)}"
+
+
+def describe_failure(failure: FailedValue, subject: str) -> str:
+    """Return a message that explains where, when and why a change failed, and how to continue.
+
+    ``subject`` is the phrase that refers to the change in the message.
+    """
+    advice = describe_unstoppable(failure.unstoppable) if failure.unstoppable else FAILURE_HINT
+    return f"{subject} failed {failure.circumstances}; {advice}"
+
+
+def describe_unfinished_change(key: KeyPath) -> str:
+    """Return a message that explains that a change is held by an unfinished rollout, and how to continue."""
+    return f"{describe_change(key)} is held until a rollout succeeds; {UNFINISHED_HINT}"
+
+
+def find_hold_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each change that is held on the node because its rollout has not succeeded."""
+    held = rendering.held
+    for failure in held.failures:
+        subject = describe_change(failure.key) + ("" if failure.unstoppable else " is held, because it")
+        source = failure.unstoppable.data_source if failure.unstoppable else None
+        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, subject), data_source=source)
+    for key in held.unfinished_keys:
+        yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
+    for address in sorted(
+        {raw.address for raw in held.unstoppable} - {failure.unstoppable for failure in held.failures}
+    ):
+        message = f"{describe_change((address.key,))} has not passed a rollout; {describe_unstoppable(address)}"
+        yield OverrideWarning(WarningKind.UNFINISHED, (address.key,), message)
+
+
+def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each rule that is skipped on a node because the node does not have the service."""
+    for rule in rules:
+        if rule.scope.matches(data.node) and is_for_missing_service(data, rule):
+            message = f"{format_key(rule.key)} is skipped on nodes where its service has not been seen"
+            yield OverrideWarning(WarningKind.NO_SERVICE, rule.key, message)
+
+
+def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each ``configuration`` subkey that does not contain Puppet resources.
+
+    From Fuel 9.2 on, Fuel tasks expect the subkeys of the Hiera key ``configuration`` to contain Puppet resources. If a
+    subkey contains other data, the tasks do not write new service options. This matters only for nodes with overridden
+    service options, so other nodes produce no warning.
+    """
+    entries = find_blocking_entries(rendering.effective)
+    for key in entries if entries and list_desired_options(rendering) else ():
+        sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
+        message = (
+            f"from Fuel 9.2 on, Fuel tasks do not write new service options while {format_key(key)} is set (in"
+            f" {format_names(sources)}), because they expect this key to contain Puppet resources. The deploy command"
+            " still writes the options"
+        )
+        yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
+
+
+def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override that might be shadowed by Hiera data that is not in ConfigDB.
+
+    A node's Hiera hierarchy can have entries whose contents configdb-sync has not read. If Hiera finds the key in one
+    of those entries first, Puppet does not receive the override. A file can also hide a part of what Fuel's
+    ``globals`` task derives from the override (see ``hidden_results``).
+    """
+    for override in overrides:
+        key = override.key
+        gaps = rendering.data.find_competing_gaps(rendering.effective, key, override.target)
+        subject = f"the override of {format_key(key)} may be shadowed"
+        messages = [f"{subject}: {gap.description}" for gap in gaps[:1]]
+        messages += [f"{subject} by {item}" for items in find_hidden_results(rendering, key).values() for item in items]
+        if messages and compute_state(rendering, override).has_effect:
+            yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message) for message in messages)
+
+
+def find_other_name_warnings(
+    data: NodeData, overrides: Iterable[Rule | RawOverride], rules: Iterable[Rule]
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override of a setting that tasks also read under other names.
+
+    A name is omitted if a raw override in ``data``, or one of the active ``rules``, covers it on the node.
+    """
+    names_by_key = {override.key: list_other_names(override.key, data.globals_keys or ()) for override in overrides}
+    if not any(names_by_key.values()):
+        return
+    covered_keys = [rule.key for rule in rules if rule.scope.matches(data.node)] + [raw.key for raw in data.raw]
+    for key, names in names_by_key.items():
+        if missed := [name for name in names if not any(is_prefix(covered, name) for covered in covered_keys)]:
+            message = (
+                f"the override of {format_key(key)} does not reach the tasks that read this setting under another"
+                f" name; to reach them, also override {', '.join(map(format_key, missed))}"
+            )
+            yield OverrideWarning(WarningKind.OTHER_NAME, key, message)
+
+
+def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]:
+    """Yield a warning for each overridden key that was synced to a file that is no longer a data source.
+
+    This serves rollout plans, which use only stored data. A sync reads the file, and reports ``UndeclaredFileError``.
+    """
+    for entry in sorted(data.ledger.synced):
+        if entry.data_source not in data.values and entry.digest == NOT_WRITTEN:
+            message = (
+                f"{format_key(entry.key)} cannot be deployed until you add {entry.data_source!r}, which contains an"
+                " override of this key, to the data_sources setting again"
+            )
+            yield OverrideWarning(WarningKind.BLOCKED, entry.key, message, data_source=entry.data_source)
+
+
+def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override whose value contains ``%{``, which starts a Hiera interpolation.
+
+    A generated password may contain these characters by chance.
+    """
+    for override in overrides:
+        if "%{" in dumps_canonical(override.value):
+            message = (
+                f"the value of {format_key(override.key)} contains %{{, and Hiera replaces %{{...}} with a variable or"
+                " with nothing; unless you intend that, choose another value"
+            )
+            yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
+
+
+def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each raw override whose key was probably meant as a service option or nested key.
+
+    For example, a raw override of ``rabbit.user`` creates a top-level key with a dot in its name. It does not change
+    ``user`` in the ``rabbit`` block.
+    """
+    # Several levels or data sources may have the same mistake, which needs only one warning.
+    yield from dict.fromkeys(
+        OverrideWarning(WarningKind.LITERAL_KEY, override.key, message)
+        for override in overrides
+        for message in describe_literal_keys({override.address.key: override.value})
+    )
+
+
+def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each data source in which a service option has Puppet's ``notify`` parameter.
+
+    From Fuel 9.2 on, Fuel tasks may fail to write new service options while ``notify`` is set. The check is skipped if
+    none of ``rules`` sets a service option on the node, because the rules are then unaffected.
+    """
+    if not any(rule.option_parameters and rule.scope.matches(rendering.data.node) for rule in rules):
+        return
+    for source, document in rendering.effective.items():
+        parameters = iter_option_parameters((CONFIGURATION_KEY,), document.get(CONFIGURATION_KEY, ABSENT))
+        if key := next((path for path, _ in parameters if path[-1] == "notify"), None):
+            message = (
+                f"from Fuel 9.2 on, Fuel tasks may fail to write new service options while {format_key(key)} is set"
+                f" (in {source}). You can remove the notify parameter, because the deploy command restarts the"
+                " services itself"
+            )
+            yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
+
+
+def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:
+    """Yield a warning for each secret option whose value Puppet may log.
+
+    Setting the option's ``secret`` parameter keeps the value out of the log. The parameter is not added automatically,
+    because some Puppet resource types do not support it.
+    """
+    for rule in rules:
+        flag_key = (*rule.key[:-1], "secret")
+        is_secret_option = get_option_title(rule.key) and masker.is_secret(rule.key)
+        if is_secret_option and all(other.key != flag_key for other in rule_set.rules):
+            message = f"Puppet may log the value on the nodes, unless you also set {format_key(flag_key)}=true"
+            yield OverrideWarning(WarningKind.LOGGED_SECRET, rule.key, message)
+
+
+def find_expiry_warnings(
+    rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each expired rule whose value the sync is about to remove from the node's files."""
+    synced_keys = {entry.key for entry in rendering.data.ledger.synced}
+    for rule in rules:
+        if not (rule.is_expired(now) and rule.key in synced_keys and rule.scope.matches(rendering.data.node)):
+            continue
+        for source, document in files.items():
+            value = get_value(document, rule.key)
+            # Deeper rules may have changed parts of a mapping.
+            is_from_rule = isinstance(rule.value, dict) or is_json_equal(value, rule.target)
+            if is_from_rule and not is_json_equal(value, get_value(rendering.effective, (source, *rule.key))):
+                message = f"{rule} expired at {format_time(rule.expires_at or now)}"
+                yield OverrideWarning(WarningKind.EXPIRED, rule.key, message, rule.scope, rule.data_source)
+                break
+
+
+def find_globals_input_warnings(
+    before: Documents, after: Documents, globals_keys: Collection[str] | None, copies: Iterable[CopiedValue] = ()
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each changed key that Fuel's ``globals`` task uses to compute other keys.
+
+    The computed keys keep their old values until the task runs again.
+
+    ``before`` and ``after`` are the node's data before and after the change. A key is known to be an input of the task
+    if it is listed in ``DERIVED_KEYS``, or is the ``input_key`` of an entry in ``copies``. Other keys are not compared.
+    Only those of the node's ``globals_keys`` that the change affects are reported. If they are None, all keys that any
+    release may compute are reported.
+    """
+    derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
+        DERIVED_KEYS
+    )
+    all_sources = filter(is_read_by_globals_task, {**before, **after})
+    sources = [source for source in all_sources if before.get(source) is not after.get(source)]
+    for key, patterns in derived_keys_by_input.items():
+        changed_sources = {
+            source
+            for source in sources
+            if not is_json_equal(get_value(before, (source, key)), get_value(after, (source, key)))
+        }
+        derived_keys = patterns
+        if changed_sources and globals_keys is not None and key in DERIVED_KEYS:
+            blocks = [(get_value(before, (name, key)), get_value(after, (name, key))) for name in changed_sources]
+            changed_keys = [path for old, new in blocks for path in find_changed_paths(old, new, (key,))]
+            derived_keys = select_affected_patterns(patterns, changed_keys, globals_keys)
+        if changed_sources and derived_keys:
+            message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
+            if changed_sources.isdisjoint(BASE_SOURCES):
+                message += (
+                    f"; from Fuel 9.2 on, the task ignores {min(changed_sources)}, so override the key in a base file,"
+                    " such as astute.yaml, instead"
+                )
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=min(changed_sources))
+            else:
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), f"{message}; {_GLOBALS_HINT}")
+
+
+def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each value on the node that is out of date because of an override.
+
+    Either an override hides a newer value from Fuel, or ``globals.yaml`` still contains a value that was computed from
+    an earlier override.
+    """
+    ledger = rendering.data.ledger
+    for source, key, _ in sorted(ledger.held_back):
+        message = (
+            f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed. Remove"
+            " the raw override with `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the"
+            " environment level), and set rules instead"
+        )
+        yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
+    for rule in rendering.rules:
+        for source in sorted(find_hidden_list_sources(rendering, rule)):
+            message = (
+                f"Fuel has changed a list, but the rule on {format_key(rule.key)} hides the change; {CHANGED_LIST_HINT}"
+            )
+            yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
+    for copy in find_stale_copies(rendering.data.globals_copies, rendering.effective):
+        message = (
+            f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
+            f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"
+        )
+        sources = [
+            block.data_source
+            for block in rendering.data.hiding_blocks
+            if block.key == copy.key[0]
+            and (value := get_value(rendering.effective, (block.data_source, *copy.key))) is not ABSENT
+            and compute_digest(value) == copy.digest
+        ]
+        if sources:
+            message += (
+                f". The task does not update the same value in {format_names(sources)}, so override"
+                f" {format_key(copy.key)} as well"
+            )
+        yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
+
+
+def find_held_back_values(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
+    """Yield the values in a raw override that hide a newer value from Fuel.
+
+    A raw override contains a whole block, including values that were only copied from Fuel, such as a password. If Fuel
+    later changes the password, the node still receives the old copy.
+
+    Fuel's changes are detected by comparing the current values with ``previous_values``, the values that were last
+    uploaded for the override's data source.
+    """
+    source, _, top_key = override.address
+    values = data.values[source]
+    keys = {
+        entry.key
+        for entry in data.ledger.held_back
+        if (entry.data_source, entry.key[0]) == (source, top_key)
+        and entry.digest == compute_digest(get_block_value(override.value, entry.key))
+    }
+    for key in find_changed_paths(previous_values.get(top_key, ABSENT), values.get(top_key, ABSENT), (top_key,)):
+        if is_json_equal(get_block_value(override.value, key), get_value(previous_values, key)):
+            keys.add(key)
+    for key in keys:
+        held_value = get_block_value(override.value, key)
+        if not is_json_equal(held_value, get_value(values, key)):
+            yield HeldBackValue(source, key, compute_digest(held_value))
+
+
+def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
+    """Yield each list that Fuel has changed since ``rule`` first overrode it.
+
+    The rule replaces the whole list, so Fuel's change does not reach the node.
+
+    ``previous_values`` maps each data source that has changed since the last upload to the values of that upload.
+    """
+    for key, source in product(rule.lists, data.values):
+        list_id = source, key, rule.review_digest
+        entry = next((entry for entry in data.ledger.changed_lists if entry[:-1] == list_id), None)
+        if entry is None and isinstance(previous_list := get_value(previous_values, (source, *key)), list):
+            entry = ChangedList(*list_id, compute_digest(previous_list))
+        if entry is not None and entry.digest != compute_digest(get_value(data.values[source], key)):
+            yield entry

@@ -1,0 +1,1 @@
+"""Step 4: read and write the rules, their history and the rendered blocks in ConfigDB."""

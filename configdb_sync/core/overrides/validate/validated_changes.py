@@ -1,0 +1,118 @@
+"""Check new service option values against the services on the nodes before storing a change.
+
+This module controls the flow. ``option_validation`` turns the nodes' responses into errors and warnings.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.report.results import ChangeResult, OverrideStatus, RemovedOverride
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.validate import option_validation
+from configdb_sync.core.overrides.validate.option_warning_cache import read_name_problems, update_name_problems
+from configdb_sync.core.overrides.validate.validation import InvalidRuleError
+from configdb_sync.fuel.nodes.option_definitions import OptionQuery
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
+
+
+def check_and_change[ResultT: ChangeResult](
+    change: Callable[..., ResultT],
+    inspect_options: Callable[[OptionQueries], OptionInspection],
+    cache_file: Path,
+    *,
+    can_inspect: bool,
+    dry_run: bool,
+) -> ResultT:
+    """Check new service option values against the services on the nodes, and then apply the change.
+
+    The ``change`` callback performs the change, and must accept a ``dry_run`` argument. It is called up to twice:
+
+    1. The first call determines which options to check. If the nodes can be queried (``can_inspect``), it is a dry run.
+    2. A second call follows if the change still has to be stored, or if the check found secret options. It receives an
+       additional ``secret_options`` argument, which the callback must pass to its ``OverrideEditor``.
+
+    Returns:
+        The result of ``change``, extended with option warnings and the options' old values.
+
+    Raises:
+        InvalidRuleError: A service rejects a new value. Nothing has been stored.
+    """
+    # Query the nodes based on a dry run. The real change holds the environment lock, so querying the nodes during that
+    # change would delay any running stage.
+    needs_preview = can_inspect and not dry_run
+    result = change(dry_run=dry_run or needs_preview)
+    queries = defaultdict(list)
+    for status, query in _iter_queries(result.statuses):
+        for node_id in status.nodes:
+            queries[node_id].append(query)
+    inspection = inspect_options(queries)
+    warnings = _check_values(result, inspection)
+    secret_options = option_validation.find_secret_options(inspection, result.masker)
+    if needs_preview or secret_options:
+        result = change(dry_run=dry_run, secret_options=secret_options)
+    name_problems = update_name_problems(cache_file, inspection, dry_run=dry_run)
+    warnings |= option_validation.collect_warnings(inspection, name_problems, result.masker)
+    return replace(
+        result,
+        warnings={**result.warnings, **warnings},
+        value_changes=tuple(option_validation.add_old_values(result.value_changes, inspection, result.masker)),
+    )
+
+
+def add_last_warnings(statuses: Sequence[OverrideStatus], cache_file: Path) -> list[OverrideStatus]:
+    """Return the statuses, adding any cached warnings about service option names. No node is contacted."""
+    problems = read_name_problems(cache_file)
+
+    def add_warnings(status: OverrideStatus) -> OverrideStatus:
+        names = [option_validation.format_option(query) for _, query in _iter_queries([status])]
+        messages = (problems.get(node_id, {}).get(name) for name in names for node_id in status.nodes)
+        return replace(status, warnings=(*status.warnings, *dict.fromkeys(filter(None, messages))))
+
+    return list(map(add_warnings, statuses))
+
+
+def _iter_queries(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[OverrideStatus, OptionQuery]]:
+    for status in statuses:
+        if not isinstance(status.override, RemovedOverride):
+            for query in option_validation.list_option_queries(status.key, status.override.value):
+                yield status, query
+
+
+def _has_new_value(rule: Rule, change: Change | None) -> bool:
+    """Return whether a change sets a new value for a rule, rather than only changing metadata such as its manager."""
+    if change is None or rule not in change.added:
+        return False
+    return not any(old.id == rule.id and is_json_equal(old.target, rule.target) for old in change.removed)
+
+
+def _check_values(result: ChangeResult, inspection: OptionInspection) -> dict[OverrideWarning, list[str]]:
+    """Raise ``InvalidRuleError`` if a service rejects a new value.
+
+    Returns:
+        Warnings for rejected values that were already stored, and for overrides that could not be checked because they
+            apply to no node.
+    """
+    warnings: dict[OverrideWarning, list[str]] = {}
+    errors = []
+    for status, query in _iter_queries(result.statuses):
+        if query.texts and not status.nodes:
+            facts = OptionFacts(problem="it applies to no known node")
+            message = f"{status.override} was not checked: {facts.problem}"
+            warnings[OverrideWarning(WarningKind.OPTION_UNCHECKED, status.key, message)] = []
+            for warning in option_validation.find_reference_warnings(query, facts, result.masker):
+                warnings[warning] = []
+        if node_ids := [node_id for node_id in status.nodes if inspection[node_id][query].description.is_rejected]:
+            facts = inspection[node_ids[0]][query]
+            message = option_validation.describe_rejection(status.key, query, facts, result.masker)
+            if isinstance(status.override, Rule) and _has_new_value(status.override, result.change):
+                errors.append(message)
+            else:
+                warnings[OverrideWarning(WarningKind.OPTION_VALUE, status.key, message)] = node_ids
+    if errors:
+        raise InvalidRuleError("; ".join(dict.fromkeys(errors)), hint="give a value of that type; nothing was changed")
+    return warnings
